@@ -179,6 +179,10 @@ string_enum! {
         NoForagerWithStore = "no_forager_with_store",
         Downloading = "downloading",
         Uploading = "uploading",
+        EvaluatingCondition = "evaluating_condition",
+        StartingSubGraph = "starting_sub_graph",
+        RunsSubGraph = "runs_sub_graph",
+        NeedsApproval = "needs_approval",
     }
 }
 

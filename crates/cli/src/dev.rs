@@ -17,7 +17,7 @@ use antfarm_cli_support::cluster_dir::ClusterDir;
 use antfarm_cli_support::local_cluster::layout::{Engine, Layout};
 use antfarm_cli_support::local_cluster::supervise::{Group, Pids, Supervision};
 use antfarm_env::{Env, SystemEnvironment};
-use antfarm_model::{DEFAULT_BUNDLE_BYTES, SHELL_TOOL};
+use antfarm_model::DEFAULT_BUNDLE_BYTES;
 use anyhow::Context;
 use clap::Args;
 use tempfile::TempDir;
@@ -142,7 +142,7 @@ impl Dev {
             return Ok(());
         }
         for (file, submission) in self.exec.iter().zip(submissions) {
-            if let Some(node) = submission.graph.nodes.iter().find(|node| node.tool.as_str() == SHELL_TOOL) {
+            if let Some(node) = submission.graph.nodes.iter().find(|node| node.runs_shell()) {
                 return Err(Stop::usage(format!(
                     "{}: the node {} runs a shell command; add --allow-shell, which sets `allow_shell` on the foragers",
                     file.display(),

@@ -80,23 +80,17 @@ impl From<Node> for NodeDefinition {
 
 impl From<Graph> for GraphDefinition {
     fn from(Graph { id, on_failure, on_deadline, nodes }: Graph) -> Self {
-        Self {
-            id,
-            on_failure,
-            on_deadline,
-            max_parallel: None,
-            bundle: None,
-            nodes: nodes.into_iter().map(Into::into).collect(),
-        }
+        Self { on_failure, on_deadline, ..Self::new(id, nodes.into_iter().map(Into::into).collect()) }
     }
 }
 
-/// Drops the bundle, inputs and outputs. Code that must not lose them uses [`GraphDefinition::into_workflow`].
+/// Drops the fields of feature level 3. Code that must not lose them uses [`GraphDefinition::into_workflow`].
 impl From<GraphDefinition> for Workflow {
     fn from(graph: GraphDefinition) -> Self {
         let controls = graph.numbered().filter_map(|(no, node)| Some((no, node.control()?))).collect();
         let requires = graph.numbered().filter_map(|(no, node)| Some((no, node.requires.clone()?))).collect();
-        let GraphDefinition { id, on_failure, on_deadline, max_parallel, bundle: _, nodes } = graph;
+        let GraphDefinition { id, on_failure, on_deadline, max_parallel, bundle: _, on_cancel: _, result: _, nodes } =
+            graph;
         let constraints = Constraints { max_parallel, requires };
         // Destructure without `..`, so that a new field causes a compile error here instead of being silently dropped.
         let nodes = nodes.into_iter().map(|node| {
@@ -118,6 +112,7 @@ impl From<GraphDefinition> for Workflow {
                 requires: _,
                 for_each: _,
                 files: _,
+                options: _,
             } = node;
             Node { id, tool, args, after, deadline, not_before, timeout, retries, pin, array }
         });
@@ -126,11 +121,17 @@ impl From<GraphDefinition> for Workflow {
 }
 
 impl GraphDefinition {
-    /// Converts to the released type. Fails if the graph has a bundle, inputs or outputs, which that type cannot hold.
+    /// Converts to the released type. Fails if the graph has a field of feature level 3, which that type cannot hold.
     pub fn into_workflow(self) -> Result<Workflow, Vec<Fault>> {
         if let Some(node) = self.nodes.iter().find(|node| node.files.is_some()) {
             let field = if node.outputs().is_empty() { "inputs" } else { "outputs" };
             return Err(not_in_workflow(format!("nodes.{}.{field}", node.id)));
+        }
+        if self.has_options() {
+            let node = self.nodes.iter().find(|node| node.options.is_some());
+            return Err(not_in_workflow(
+                node.map_or_else(|| "on_cancel".to_owned(), |node| format!("nodes.{}", node.id)),
+            ));
         }
         if self.bundle.is_some() { Err(not_in_workflow("files".to_owned())) } else { Ok(self.into()) }
     }

@@ -3,8 +3,8 @@
 use sha2::{Digest, Sha256};
 
 use crate::{
-    Dependency, FilePath, ForEach, GraphDefinition, Input, NodeDefinition, NodeFiles, OnDeadline, OnFailure,
-    Placeholder, Variable,
+    Action, Approval, Dependency, FilePath, ForEach, GraphDefinition, Input, NodeDefinition, NodeFiles, NodeOptions,
+    OnCancel, OnDeadline, OnFailure, Placeholder, SubGraph, Variable,
 };
 
 impl GraphDefinition {
@@ -13,6 +13,20 @@ impl GraphDefinition {
     /// The encoding must not change: digests are stored and compared between versions. Every part is length-prefixed or
     /// has a fixed length, so no two graphs have the same encoding.
     pub fn digest(&self) -> [u8; 32] {
+        let inner = self.digest_with_files();
+        if !self.has_options() {
+            return inner;
+        }
+        let mut encoder = Encoder(Sha256::new_with_prefix(b"antfarm graph 5\n"));
+        encoder.0.update(inner);
+        encoder.number(u64::from(self.on_cancel == OnCancel::Cleanup));
+        for node in &self.nodes {
+            encoder.optional(node.options.as_deref(), Encoder::options);
+        }
+        encoder.0.finalize().into()
+    }
+
+    fn digest_with_files(&self) -> [u8; 32] {
         let inner = self.digest_with_constraints();
         let files = self.numbered().filter_map(|(no, node)| Some((no, node.files.as_deref()?)));
         let count = files.clone().count();
@@ -55,7 +69,7 @@ impl GraphDefinition {
     /// The digest of only the fields that release 0.1.0 has. The full digest builds on it, and adds newer fields only
     /// if they differ from their defaults.
     fn plain_digest(&self) -> [u8; 32] {
-        let Self { id, on_failure, on_deadline, max_parallel: _, bundle: _, nodes } = self;
+        let Self { id, on_failure, on_deadline, max_parallel: _, bundle: _, on_cancel: _, result: _, nodes } = self;
         let mut encoder = Encoder(Sha256::new_with_prefix(b"antfarm graph 1\n"));
         encoder.text(id.as_str());
         encoder.number(match on_failure {
@@ -113,6 +127,7 @@ impl Encoder {
             requires: _,
             for_each: _,
             files: _,
+            options: _,
         } = node;
         self.text(id.as_str());
         self.text(tool.as_str());
@@ -177,6 +192,40 @@ impl Encoder {
         for pattern in outputs {
             self.text(pattern.as_str());
         }
+    }
+
+    /// Leaves out what follows from a condition's text or a sub-graph's document.
+    fn options(
+        &mut self,
+        NodeOptions { description, backoff, optional, none_failed, condition, action }: &NodeOptions,
+    ) {
+        self.optional(description.as_deref(), Self::text);
+        self.optional(*backoff, |encoder, backoff| {
+            for number in [backoff.initial.0, backoff.factor_percent.into(), backoff.max.0] {
+                encoder.number(number);
+            }
+        });
+        self.number(u64::from(*optional));
+        self.number(u64::from(*none_failed));
+        self.optional(condition.as_ref(), |encoder, condition| {
+            encoder.text(&condition.text);
+            encoder.texts(condition.params.iter().map(|(_, value)| &**value));
+        });
+        self.optional(action.as_ref(), |encoder, action| match action {
+            Action::Approval(Approval { prompt, tokens }) => {
+                encoder.text(prompt);
+                encoder.texts(tokens.iter().map(crate::Name::as_str));
+            }
+            Action::Graph(SubGraph { document, imports, .. }) => {
+                encoder.text(document);
+                encoder.texts(imports.iter().map(|(name, _)| name.as_str()));
+            }
+        });
+    }
+
+    fn texts<'a>(&mut self, texts: impl ExactSizeIterator<Item = &'a str>) {
+        self.number(texts.len() as u64);
+        texts.for_each(|text| self.text(text));
     }
 
     fn dependency(&mut self, dependency: Dependency) {

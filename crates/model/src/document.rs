@@ -40,7 +40,7 @@ mod yaml_scalar;
 pub use bounds::{MAX_DEPTH, VALUES_PER_NODE, may_expand};
 pub use compat::{graph, graph_from_tree, graph_with, graph_with_id, parse_ndjson_graph};
 pub use errors::MAX_FAULTS;
-pub use graph::{MAX_RETRIES, declared_files, expand, read_graph, read_graph_with_warnings};
+pub use graph::{MAX_RETRIES, declared_files, expand, read_child, read_graph, read_graph_with_warnings};
 pub use json_string::json_string;
 pub use manifest::{BackoffDocument, ManifestDocument, disconnect_grace};
 pub use options::{Format, ReadOptions};

@@ -4,7 +4,10 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use crate::{ContentDigest, FilePattern, ForEach, Labels, Name, NodeFiles, NodeNo, Placeholder, Span, WallTime, When};
+use crate::{
+    ContentDigest, FilePattern, ForEach, Labels, Name, NodeFiles, NodeNo, NodeOptions, OnCancel, Placeholder, Span,
+    WallTime, When,
+};
 
 /// The policy for the rest of a graph when one of its nodes fails.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
@@ -47,14 +50,24 @@ pub struct GraphDefinition {
     pub max_parallel: Option<u32>,
     /// The digest of the bundle that holds the graph's `files`.
     pub bundle: Option<ContentDigest>,
+    /// What a cancellation does unless the request chooses.
+    pub on_cancel: OnCancel,
+    /// In a child, the result of its parent.
+    pub result: Option<Args>,
     /// The nodes. There is at least one, and their dependencies form no cycle.
     pub nodes: Vec<NodeDefinition>,
 }
 
 impl GraphDefinition {
+    /// A graph with this id and these nodes, and defaults for all other fields.
+    pub fn new(id: Name, nodes: Vec<NodeDefinition>) -> Self {
+        let (on_failure, on_deadline, on_cancel) = Default::default();
+        Self { id, on_failure, on_deadline, max_parallel: None, bundle: None, on_cancel, result: None, nodes }
+    }
+
     /// Whether any node has inputs or outputs, so that the graph needs an object store. A bundle needs none.
     pub fn uses_store(&self) -> bool {
-        self.nodes.iter().any(|node| node.files.is_some())
+        self.nodes.iter().any(|node| node.files.is_some() || node.sub_graph().is_some_and(|graph| graph.uses_store))
     }
 }
 
@@ -96,6 +109,8 @@ pub struct NodeDefinition {
     pub for_each: Option<Box<ForEach>>,
     /// The node's inputs and outputs, if it has any.
     pub files: Option<Arc<NodeFiles>>,
+    /// The node's condition, action and other rare fields, if it has any.
+    pub options: Option<Arc<NodeOptions>>,
 }
 
 impl NodeDefinition {
@@ -119,6 +134,7 @@ impl NodeDefinition {
             array: None,
             for_each: None,
             files: None,
+            options: None,
         }
     }
 

@@ -15,6 +15,7 @@ mod duration;
 mod fault;
 mod feature_level;
 mod files;
+mod flow;
 #[cfg(test)]
 mod fuzz;
 mod graph;
@@ -39,6 +40,8 @@ mod tool_limits;
 mod warnings;
 
 #[doc(hidden)]
+pub use antfarm_condition as condition;
+#[doc(hidden)]
 pub use archive::{BatchId, Series};
 pub use compat::{Graph, Node, Workflow};
 pub use control::{Constraints, Control, ForEach, Placeholder, Variable, When};
@@ -50,6 +53,8 @@ pub use files::{
     ContentDigest, DEFAULT_BUNDLE_BYTES, FilePath, FilePattern, Input, InvalidDigest, InvalidNamespace, InvalidPath,
     MAX_BUNDLE_BYTES, MAX_FILE_PATTERNS, MAX_INPUTS, Namespace, NodeFiles, ObjectKey, Outputs, StoreMarker,
 };
+#[doc(hidden)]
+pub use flow::{Action, Approval, NodeCondition, NodeOptions, OnCancel, SubGraph};
 pub use graph::{Args, Dependency, GraphDefinition, NodeDefinition, OnDeadline, OnFailure, Reference};
 pub use ids::{Epoch, Fence, ForagerNo, GraphNo, Incarnation, InvalidName, LogIndex, MemberId, Name, NodeNo, ToolNo};
 pub use instance_name::{InstanceName, InvalidInstanceName};

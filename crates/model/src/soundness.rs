@@ -1,10 +1,11 @@
 //! Checks the invariants of a compiled graph, such as one that was decoded from stored bytes.
 
 use std::collections::BTreeSet;
+use std::ops::Range;
 
 use crate::{
-    Dependency, ForEach, GraphDefinition, Input, MAX_FILE_PATTERNS, MAX_INPUTS, NodeDefinition, NodeFiles, NodeNo,
-    Reference, Variable, labels_fit,
+    Args, Dependency, ForEach, GraphDefinition, Input, MAX_FILE_PATTERNS, MAX_INPUTS, NodeDefinition, NodeFiles,
+    NodeNo, Reference, Variable, When, labels_fit,
 };
 
 /// A violated graph invariant, which means that the graph was not compiled by this library or that its stored bytes are
@@ -36,6 +37,17 @@ impl GraphDefinition {
     /// Checks the invariants that the scheduler relies on, in time linear in nodes and dependencies. Every parsed graph
     /// passes.
     pub fn check_sound(&self) -> Result<(), Unsound> {
+        self.check_sound_with(0)
+    }
+
+    /// Like [`Self::check_sound`], for a child whose parent has this many [imports](crate::SubGraph::imports).
+    pub fn check_sound_with(&self, imports: usize) -> Result<(), Unsound> {
+        let imports = self.nodes.len()..self.nodes.len() + imports;
+        if let Some(result) = &self.result
+            && !(references_fit(result) && result.references.iter().all(|one| self.has(one.of)))
+        {
+            return Err(Unsound::Reference(NodeNo(0)));
+        }
         if self.nodes.is_empty() || self.max_parallel == Some(0) || self.nodes.iter().any(|node| node.instances() == 0)
         {
             return Err(Unsound::Empty);
@@ -49,11 +61,12 @@ impl GraphDefinition {
             if node.dependencies().any(|of| !self.has(of))
                 || !list_fits(node)
                 || has_bad_labels
-                || !self.files_fit(node)
+                || !self.files_fit(node, &imports)
+                || !options_fit(node, &imports)
             {
                 return Err(Unsound::Dependency(no));
             }
-            if !references_fit(node) || !placeholders_fit(node) {
+            if !references_fit(&node.args) || !placeholders_fit(node) {
                 return Err(Unsound::Reference(no));
             }
         }
@@ -66,14 +79,16 @@ impl GraphDefinition {
     }
 
     /// Whether the lists are within their limits, and each input has a valid place and a dependency with outputs.
-    fn files_fit(&self, node: &NodeDefinition) -> bool {
+    fn files_fit(&self, node: &NodeDefinition, imports: &Range<usize>) -> bool {
         let Some(NodeFiles { inputs, outputs }) = node.files.as_deref() else { return true };
         let dependencies: BTreeSet<Dependency> = node.dependencies().collect();
         let is_supplied = |input: &Input| {
-            let Some(producer) = self.nodes.get(input.of.node.0 as usize) else { return false };
+            let Some(producer) = self.nodes.get(input.of.node.0 as usize) else {
+                return imports.contains(&(input.of.node.0 as usize));
+            };
             (dependencies.contains(&input.of) || dependencies.contains(&input.of.all()))
                 && self.has(input.of)
-                && !producer.outputs().is_empty()
+                && (!producer.outputs().is_empty() || producer.sub_graph().is_some())
                 && (producer.is_plain() || input.fits_with_index(producer.id.as_str()))
         };
         inputs.len() + outputs.len() > 0
@@ -108,14 +123,24 @@ impl GraphDefinition {
 }
 
 /// Whether the references are sorted by offset and each points to its own `null` in the arguments.
-fn references_fit(node: &NodeDefinition) -> bool {
+fn references_fit(args: &Args) -> bool {
     let mut end = 0;
-    node.args.references.iter().all(|reference| {
+    args.references.iter().all(|reference| {
         let at = reference.at as usize;
-        let fits = at >= end && node.args.json.get(at..).is_some_and(|rest| rest.starts_with(Reference::PLACEHOLDER));
+        let fits = at >= end && args.json.get(at..).is_some_and(|rest| rest.starts_with(Reference::PLACEHOLDER));
         end = at + Reference::PLACEHOLDER.len();
         fits
     })
+}
+
+/// Whether the node depends on what its options read, and has the fields that they need.
+fn options_fit(node: &NodeDefinition, imports: &Range<usize>) -> bool {
+    let Some(options) = &node.options else { return true };
+    let dependencies: BTreeSet<Dependency> = node.dependencies().collect();
+    options.sources().all(|of| dependencies.contains(&of) || imports.contains(&(of.node.0 as usize)))
+        && (!options.filters_items() || node.for_each.is_some())
+        && (!options.none_failed || node.when == When::Always)
+        && (options.action.is_none() || node.files.is_none())
 }
 
 fn list_fits(node: &NodeDefinition) -> bool {

@@ -15,13 +15,14 @@ pub(crate) trait ToApi {
 
 /// Maps variants by name. The match is exhaustive, so a new internal variant does not compile until the API has it.
 macro_rules! to_api {
-    ($($from:ty => $to:ident { $($variant:ident $(| $also:ident)?),+ })+) => {$(
+    ($($from:ty => $to:ident { $($variant:ident $(| $also:ident)?),+ $(; $nested:ident)? })+) => {$(
         impl ToApi for $from {
             type Api = antfarm_api::$to;
 
             fn to_api(&self) -> Self::Api {
                 match self {
                     $(Self::$variant { .. } $(| Self::$also { .. })? => antfarm_api::$to::$variant,)+
+                    $(Self::$nested(inner) => inner.to_api(),)?
                 }
             }
         }
@@ -50,13 +51,30 @@ to_api! {
         NotBefore, HeldBack, PreviousCluster, Paused | DeadlineHeld, DeadlinePassed, NoForagerWithTool,
         PinNotMet, NoForagerAvailable,
         NoFreeSlot, InQueue, AboutToBeAssigned, Assigned, Runs, BeingCancelled, ForagerSilent | UploaderSilent,
-        NeedsDecision, Succeeded, Failed, Expired, Cancelled, Skipped, DisconnectGrace, NoForagerWithStore, Uploading
+        NeedsDecision, Succeeded, Failed, Expired, Cancelled, Skipped, DisconnectGrace, NoForagerWithStore, Uploading; Flow
     }
     antfarm_scheduler::Obstacle => Obstacle {
         Unknown, LacksTool, Lost, Suspect, NotConnected, Draining, Quarantined, ToolQuarantined, BacksOff, HasAttempt,
         Full, Stopped, Outdated, LacksLabels, LacksStore
     }
     antfarm_protocol::StoreStatus => StoreStatus { Unconfigured, Same, Different, Unreachable }
+}
+
+impl ToApi for antfarm_scheduler::FlowReason {
+    type Api = antfarm_api::Reason;
+
+    fn to_api(&self) -> Self::Api {
+        match self {
+            Self::Evaluating(_) => Self::Api::EvaluatingCondition,
+            Self::StartingChild => Self::Api::StartingSubGraph,
+            Self::InChild { .. } => Self::Api::RunsSubGraph,
+            Self::Asking { .. } => Self::Api::NeedsApproval,
+            Self::Answered(answer) if answer.value.is_some() => Self::Api::Succeeded,
+            Self::Answered(_) | Self::ChildEnded { why: Some(_), .. } => Self::Api::Failed,
+            Self::Unanswered(_) | Self::ChildEnded { why: None, .. } => Self::Api::Expired,
+            Self::Tolerated(reason) => reason.to_api(),
+        }
+    }
 }
 
 /// Formats bytes as lowercase hexadecimal.

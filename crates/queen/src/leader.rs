@@ -9,6 +9,7 @@
 //!      ├── planner            runs the scheduler's `decide`
 //!      ├── proposals          batches commands into log entries
 //!      ├── schedules          a task that fires schedules
+//!      ├── evaluator          a task that evaluates conditions and starts sub-graphs
 //!      └── foragers           the leader's side of the forager protocol
 //!          ├── registration   hellos that wait for a log entry
 //!          ├── sessions       which session belongs to which incarnation
@@ -37,6 +38,7 @@ mod context;
 mod convert;
 mod details;
 mod dispatch;
+mod evaluator;
 mod files;
 mod foragers;
 mod large_arguments;

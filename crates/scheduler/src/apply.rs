@@ -1,10 +1,12 @@
 //! State transitions: one file per command, plus shared helpers.
 
 mod access;
+mod approvals;
 mod archive;
 mod assign;
 mod bundles;
 mod cancel_graph;
+mod children;
 mod conditions;
 mod configure;
 mod decide;
@@ -16,6 +18,7 @@ mod end;
 mod expand;
 mod failure;
 mod files;
+mod flow;
 mod forget;
 mod graphs;
 mod lease;
@@ -48,6 +51,7 @@ mod timers;
 mod token_changes;
 mod tools;
 mod upload;
+mod verdicts;
 mod work;
 
 use antfarm_model::{Elapsed, MemberId};
@@ -143,10 +147,11 @@ impl Step<'_> {
             Command::Access(command) => self.access(command),
             Command::Request(command) => self.request(command),
             Command::Files(command) => self.files(command),
+            Command::Flow(command) => self.flow(command),
             Command::DeleteTool { name } => self.delete_tool(name),
             Command::Upload { upload, part, bytes, parts: _ } => self.upload(*upload, *part, bytes),
             Command::Submit(source) => self.submit(source),
-            Command::CancelGraph { graph } => self.cancel_graph(*graph),
+            Command::CancelGraph { graph } => self.cancel_graph(*graph, None),
             Command::PauseGraph { graph } => self.pause_graph(*graph),
             Command::ResumeGraph { graph } => self.resume_graph(*graph, None),
             Command::Restore(command) => self.restore_command(*command),

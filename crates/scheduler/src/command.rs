@@ -8,6 +8,7 @@ mod drill;
 mod entry;
 mod event;
 mod files;
+mod flow;
 mod lease;
 mod outcome;
 mod request;
@@ -32,6 +33,7 @@ pub use drill::DrillCommand;
 pub use entry::Entry;
 pub use event::Event;
 pub use files::FilesCommand;
+pub use flow::FlowCommand;
 pub use lease::LeaseCommand;
 pub use outcome::{Outcome, Refusal};
 pub use request::RequestCommand;
@@ -209,6 +211,8 @@ pub enum Command {
     DefineTool(Box<Tool>),
     /// A command about bundles, the object store or an upload of outputs. Needs feature level 3.
     Files(Box<FilesCommand>),
+    /// A command about a condition, a sub-graph, an approval or a clean-up. Needs feature level 3.
+    Flow(Box<FlowCommand>),
 }
 
 impl Command {

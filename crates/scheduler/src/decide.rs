@@ -5,6 +5,7 @@
 
 mod assign;
 mod drill;
+mod evaluate;
 mod failure_detector;
 mod fair;
 mod in_flight;
@@ -26,6 +27,7 @@ use crate::machine::State;
 use crate::state::Policy;
 use placer::Placer;
 
+pub use evaluate::{Evaluated, Evaluations};
 pub use failure_detector::mark_silent;
 pub use in_flight::InFlight;
 pub use item_keys::ItemKeys;

@@ -1,6 +1,7 @@
 //! Explains an instance's state and what would change it, as a pure function of the state and forager liveness.
 
 mod ended;
+mod flow;
 mod placement;
 mod reason;
 mod text;
@@ -10,8 +11,9 @@ use antfarm_model::{Elapsed, Span, WallTime, When};
 
 use crate::decide::{Liveness, Now};
 use crate::machine::State;
-use crate::state::{Forager, GraphPhase, GraphRecord, Instance, InstanceId, InstanceState, LeaseTerms, Policy};
+use crate::state::{Forager, GraphPhase, GraphRecord, Instance, InstanceId, InstanceState, LeaseTerms, Policy, Stage};
 
+pub use flow::FlowReason;
 pub use reason::{Cause, Obstacle, Reason};
 
 /// Maximum number of dependencies or foragers that a reason lists.
@@ -62,11 +64,14 @@ fn explanation(view: &View<'_>) -> Option<Explanation> {
         InstanceState::Cancelled => Reason::Cancelled(view.end_of_graph()),
         InstanceState::Skipped => Reason::Skipped(view.skipped()),
     };
+    let reason = view.flow(shown).map_or(reason, Reason::Flow);
+    let reason =
+        if instance.stage == Stage::Tolerated { Reason::Flow(FlowReason::Tolerated(Box::new(reason))) } else { reason };
     let overdue = deadline.is_some_and(|deadline| deadline <= now.wall);
     let unstarted = matches!(shown, InstanceState::Waiting | InstanceState::Ready);
     let reason = if unstarted && graph.held_deadline(now.wall).is_some() {
         Reason::DeadlineHeld
-    } else if overdue && unstarted {
+    } else if overdue && unstarted && instance.stage != Stage::InChild && !graph.shape().options(id.node).optional {
         Reason::DeadlinePassed
     } else {
         reason
@@ -93,6 +98,9 @@ impl View<'_> {
             let first = unresolved.into_iter().take(MAX_LISTED).collect();
             return match self.graph.shape().when(self.id.node) {
                 When::Success => Reason::WaitsFor { first, count },
+                When::Always if self.graph.shape().options(self.id.node).none_failed => {
+                    Reason::WaitsForEnd { first, count, when: When::Success }
+                }
                 when @ (When::Failure | When::Always) => Reason::WaitsForEnd { first, count, when },
             };
         }
@@ -117,7 +125,7 @@ impl View<'_> {
         let Some(node) = self.graph.shape().node(self.id.node) else { return Vec::new() };
         let settled = |node, index| {
             let states = [InstanceState::Succeeded, InstanceState::Expired]; // see `on_deadline: continue`
-            self.graph.instance(node, index).is_some_and(|one| states.contains(&one.state))
+            self.graph.instance(node, index).is_some_and(|one| one.is_done() || states.contains(&one.state))
         };
         let is_conditional = self.graph.shape().when(self.id.node) != When::Success;
         let wanted = node.dependencies().into_keys().filter(|of| match of.index {
@@ -204,7 +212,6 @@ impl View<'_> {
 
     /// An instance's display name within its graph.
     fn name(&self, id: InstanceId) -> String {
-        let Some(node) = self.graph.shape().node(id.node) else { return String::new() };
-        if self.graph.array_len(id.node).is_some() { format!("{}[{}]", node.id, id.index) } else { node.id.to_string() }
+        self.graph.instance_name(id.node, id.index)
     }
 }

@@ -14,6 +14,7 @@ mod subqueues;
 mod throttle;
 mod timers;
 mod unproven;
+mod waits;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -33,6 +34,7 @@ pub(crate) use roots::Roots;
 pub(crate) use shares::{Rank, Shares};
 pub(crate) use subqueues::{QueueItem, QueuePosition, SubqueueId};
 pub(crate) use timers::{Timer, Timers};
+pub(crate) use waits::Wait;
 
 /// All indexes.
 #[derive(Debug, Default, PartialEq)]
@@ -48,6 +50,7 @@ pub(crate) struct Index {
     pub(crate) finished: BTreeSet<(antfarm_model::Elapsed, GraphNo)>,
     pub(crate) ready: ReadyQueues,
     pub(crate) timers: Timers,
+    pub(crate) waits: waits::Waits,
     pub(crate) free: FreeSlots,
     /// The foragers that choose their prefetch depth automatically.
     pub(crate) auto_prefetching: BTreeSet<ForagerNo>,
@@ -86,6 +89,7 @@ impl Index {
             }
             index.ready.add_graph(graph);
             index.timers.add_graph(graph);
+            index.waits.add_graph(graph);
         }
         index.count_lingering(core);
         index.count_usage(core, core.limited_tools());
@@ -187,7 +191,13 @@ impl Index {
         let limits = of_map(&self.throttle.usage)
             + self.throttle.unproven.bytes()
             + self.shares.as_ref().map_or(0, Shares::bytes);
-        graphs + foragers + limits + self.open_attempts.bytes() + self.ready.bytes() + self.timers.bytes()
+        graphs
+            + foragers
+            + limits
+            + self.open_attempts.bytes()
+            + self.ready.bytes()
+            + self.timers.bytes()
+            + self.waits.bytes()
     }
 }
 

@@ -58,16 +58,19 @@ pub use storage::{LoadError, Snapshot};
 // The following exports are for Antfarm's own crates, and may change in any release.
 #[doc(hidden)]
 pub use command::{
-    ArchiveCommand, Blocker, BlockerState, FilesCommand, PassedDeadlines, RequestCommand, RestoreCommand,
+    ArchiveCommand, Blocker, BlockerState, FilesCommand, FlowCommand, PassedDeadlines, RequestCommand, RestoreCommand,
 };
 #[doc(hidden)]
-pub use decide::ItemKeys;
+pub use decide::{Evaluated, Evaluations, ItemKeys};
+#[doc(hidden)]
+pub use explain::FlowReason;
 #[doc(hidden)]
 pub use levels::{Capability, Rule};
 #[doc(hidden)]
 pub use machine::Subjects;
 #[doc(hidden)]
 pub use state::{
-    ArchiveRoot, BackupRecord, Backups, DrillHistory, DrillResult, DrillRun, PlacedInput, Predecessor, Request,
-    RequestAnswer, RequestCounts, RequestError, RequestId, RestorePause, StoredBundle, TokenChange, Tool,
+    ApprovalAnswer, ArchiveRoot, BackupRecord, Backups, Child, ConditionState, DrillHistory, DrillResult, DrillRun,
+    PlacedInput, Predecessor, Request, RequestAnswer, RequestCounts, RequestError, RequestId, RestorePause, Stage,
+    StoredBundle, TokenChange, Tool,
 };

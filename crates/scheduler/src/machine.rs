@@ -26,11 +26,11 @@ use antfarm_model::{
 };
 
 use crate::collections::Garbage;
-use crate::index::Index;
+use crate::index::{Index, Wait};
 use crate::levels::Rule;
 use crate::state::{
-    AttemptId, Backlog, Core, Forager, ForagerRecord, GENERATION_SHIFT, GraphRecord, Instance, InstanceId, Position,
-    ToolRecord,
+    AttemptId, Backlog, Core, Forager, ForagerRecord, GENERATION_SHIFT, GraphRecord, Instance, InstanceId, Instances,
+    Position, ToolRecord,
 };
 pub use subjects::Subjects;
 
@@ -245,6 +245,12 @@ impl State {
     pub fn open_attempts(&self, graph: GraphNo) -> impl Iterator<Item = (&AttemptId, ForagerNo)> {
         let holders = self.index.open_attempts.holders(graph).filter_map(|forager| self.forager(forager));
         holders.flat_map(move |forager| forager.attempts_of(graph).map(|id| (id, forager.no)))
+    }
+
+    /// The instances that wait for an answer, in the graphs from this number on.
+    #[doc(hidden)]
+    pub fn pending_approvals(&self, from: GraphNo) -> impl Iterator<Item = Instances> {
+        self.index.waits.graphs(Wait::Answer, from).flat_map(|graph| self.index.waits.of(Wait::Answer, graph))
     }
 
     /// Takes the values that the last entry discarded, including [removed graphs](State::take_removed), so that the

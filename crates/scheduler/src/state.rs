@@ -9,6 +9,7 @@ mod cluster_uid;
 mod drill;
 mod drill_history;
 mod files;
+mod flow;
 mod forager;
 mod gate;
 mod graph;
@@ -45,7 +46,7 @@ pub(crate) use access::Access;
 pub use access::{Stamp, Token};
 pub(crate) use archive::Archive;
 pub use archive::{ArchiveRoot, TokenChange};
-pub(crate) use arguments::Template;
+pub(crate) use arguments::{Template, render_leniently};
 pub(crate) use backlog::{Backlog, Change, Checkpoint, Edges, Settled, Task};
 pub use backups::{BackupRecord, Backups};
 pub use cluster_uid::ClusterUid;
@@ -53,6 +54,8 @@ pub use drill::{Drill, DrillOutcome};
 pub use drill_history::{DrillHistory, DrillResult, DrillRun};
 pub use files::StoredBundle;
 pub(crate) use files::{BundleRecord, Files};
+pub use flow::{ApprovalAnswer, ConditionState, Stage};
+pub(crate) use flow::{ChildProgress, Halt};
 pub(crate) use forager::{Absence, CLASSES, ForagerFiles, ForagerRecord};
 pub use forager::{Attempt, CancelReason, Forager, ForagerState};
 pub(crate) use gate::Gate;
@@ -77,14 +80,16 @@ pub use request::{Request, RequestAnswer, RequestCounts, RequestError, RequestId
 pub(crate) use restore::{Activated, Restore, RestoredGraph, RestoredRecord};
 pub use restore::{Predecessor, RestorePause, RestorePlan};
 pub(crate) use result_index::ResultIndex;
-pub(crate) use retry::Scope;
+pub(crate) use retry::{RetryPlan, Scope};
 pub use schedule::{
     Advance, Run, RunKind, RunOutcome, RunRecord, RunTotals, ScheduleEvent, ScheduleRecord, SkipReason, Times,
 };
 pub(crate) use schedule::{Next, Pause, Queued, Schedules, definition_bytes};
 pub use settings::{Policy, Settings};
-pub(crate) use shape::{Anchor, FileSupport, Outline, QueueKey, Scheduled, Successor, ToolUse, files_bytes};
-pub use shape::{GraphSpec, NodeSpec, Shape};
+pub(crate) use shape::{
+    Anchor, FileSupport, Origin, Outline, QueueKey, Scheduled, Slot, Successor, ToolUse, files_bytes,
+};
+pub use shape::{Child, GraphSpec, NodeSpec, Shape};
 pub use tombstone::GraphSummary;
 pub(crate) use tombstone::Tombstone;
 pub use tool::Tool;

@@ -2,6 +2,8 @@
 
 use crate::Fault;
 
+use std::collections::BTreeSet;
+
 use super::{Position, path::Path};
 
 /// The maximum number of errors that are reported individually. Further errors are only counted.
@@ -15,15 +17,40 @@ const LONGEST_PATH_BYTES: usize = 512;
 pub(super) struct Errors {
     kept: Vec<Fault>,
     more: usize,
+    /// While a sub-graph is checked, the values that depend on arguments which are not known yet. Their errors are
+    /// dropped, because the leader checks them when it starts the child.
+    pub(super) unknown: BTreeSet<Position>,
 }
 
 impl Errors {
     pub(super) fn add(&mut self, path: &Path<'_>, position: Position, message: impl FnOnce() -> String) {
+        if self.unknown.contains(&position) {
+            return;
+        }
         if self.kept.len() < MAX_FAULTS {
             self.kept.push(Fault { path: shown(path), position: Some(position), message: message() });
         } else {
             self.more += 1;
         }
+    }
+
+    /// Collects the errors of a document that stands at `path` within this one.
+    pub(super) fn nested<T>(&mut self, path: &Path<'_>, read: impl FnOnce(&mut Self) -> T) -> T {
+        let first = self.kept.len();
+        let value = read(self);
+        for error in &mut self.kept[first..] {
+            let dot = if error.path.is_empty() || error.path.starts_with('[') { "" } else { "." };
+            error.path = format!("{}{dot}{}", shown(path), error.path);
+        }
+        value
+    }
+
+    /// Collects errors even about values that are not known yet.
+    pub(super) fn strictly<T>(&mut self, read: impl FnOnce(&mut Self) -> T) -> T {
+        let unknown = std::mem::take(&mut self.unknown);
+        let value = read(self);
+        self.unknown = unknown;
+        value
     }
 
     pub(super) fn is_empty(&self) -> bool {

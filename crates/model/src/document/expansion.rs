@@ -3,6 +3,8 @@
 //! The expanded tree has no `params` and no `x-` keys. Serializing it as JSON and reading that without options yields
 //! the same graph.
 
+mod flow;
+
 use std::borrow::Cow;
 use std::fmt::Write as _;
 
@@ -52,6 +54,20 @@ pub(super) fn apply<'a>(tree: &mut Tree<'a>, limits: &Limits, options: &'a ReadO
     errors.count() == errors_before
 }
 
+/// Substitutes a sub-graph's parameters. `entries` are its fields without `params`.
+pub(super) fn apply_to_child<'a>(
+    entries: &mut [(Key<'a>, Tree<'a>)],
+    params: &Params<'a>,
+    limits: &Limits,
+    errors: &mut Errors,
+) {
+    let mut expander = Expander { params, bounds: Some(Bounds::new(limits)), errors };
+    for (key, value) in entries {
+        let path = Path::Key(&Path::Root, &key.text);
+        if key.text == "nodes" { expander.nodes(value, &path) } else { expander.value(value, &path, 1) }
+    }
+}
+
 struct Expander<'e, 'a> {
     params: &'e Params<'a>,
     /// The remaining expansion budget. It becomes `None` when exceeded, so that the error is reported only once.
@@ -69,6 +85,9 @@ impl<'a> Expander<'_, 'a> {
                 return;
             }
             let has_run = node.field("run").is_some();
+            if let Some(graph) = node.field("graph") {
+                self.check_sub_graph(node, graph, path);
+            }
             for_each_child(node, path, |field, value, path| match field {
                 Some("run") if matches!(&value.value, Value::String(text) if self.params.first_in(text).is_some()) => {
                     self.errors.add(path, value.position, || {
@@ -77,6 +96,9 @@ impl<'a> Expander<'_, 'a> {
                     });
                 }
                 Some(field) if FIXED_FIELDS.contains(&field) => drop(self.refuse_param(value, path, field)),
+                Some("graph") => {}
+                Some("if") => self.condition(value, path),
+                Some("approval") => self.approval(value, path),
                 Some("requires") => self.labels(value, path),
                 Some("inputs") => {
                     self.places(value, path);
@@ -157,6 +179,7 @@ impl<'a> Expander<'_, 'a> {
         let name = place.text(self.errors);
         let param = name.and_then(|name| self.params.find(name, place.path, place.tree.position, self.errors));
         let (Some(param), Some(bounds)) = (param, &mut self.bounds) else { return };
+        self.errors.unknown.extend((!param.is_known).then_some(position));
         match bounds.count_copy(param.extent, depth, position) {
             Ok(()) => tree.value = param.tree.value.clone(),
             Err(error) => {
@@ -176,6 +199,7 @@ impl<'a> Expander<'_, 'a> {
                 self.bounds = None;
                 return self.errors.add(path, position, || error.message);
             }
+            self.errors.unknown.extend((!param.is_known).then_some(position));
             filled.push_str(&text[done..done + range.start]);
             match &param.tree.value {
                 Value::String(value) => filled.push_str(value),

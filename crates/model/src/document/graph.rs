@@ -11,22 +11,30 @@ mod declared;
 pub(super) mod files;
 mod inputs;
 mod node;
+mod options;
 mod reference;
 mod requires;
 pub(super) mod run;
 mod shell;
+mod sub_graph;
 
 use super::errors::Errors;
 use super::fields::Fields;
 use super::path::Path;
 use super::place::{Place, parsed};
 use super::{MAX_LIMIT, ReadOptions, Tree, expansion, lint, read};
-use crate::{ContentDigest, Fault, GraphDefinition, Limits, Name, OnDeadline, OnFailure, Span};
+use crate::{
+    Backoff, ContentDigest, Fault, GraphDefinition, Limits, Name, NodeNo, OnCancel, OnDeadline, OnFailure, Span,
+};
+use args::ArgsCompiler;
 use declared::Declarations;
 pub use files::declared_files;
 pub(super) use files::no_bundle;
 use node::Compiler;
+use reference::Resolver;
 use shell::Shell;
+use sub_graph::Nesting;
+pub use sub_graph::read_child;
 
 /// The maximum number of retries that a node or a manifest may specify.
 pub const MAX_RETRIES: u32 = 1_000;
@@ -76,8 +84,11 @@ fn expanded<'a>(
 }
 
 /// The top-level fields of a graph. Expansion has already removed `params`; it is listed only for error messages.
-const FIELDS: [&str; 8] = ["id", "on_failure", "on_deadline", "defaults", "params", "nodes", "max_parallel", "files"];
+const FIELDS: [&str; 10] =
+    ["id", "on_failure", "on_deadline", "defaults", "params", "nodes", "max_parallel", "files", "on_cancel", "result"];
 const ON_FAILURE: [(&str, OnFailure); 2] = [("fail_graph", OnFailure::FailGraph), ("continue", OnFailure::Continue)];
+const ON_CANCEL: [(&str, OnCancel); 2] = [("stop", OnCancel::Stop), ("cleanup", OnCancel::Cleanup)];
+
 const ON_DEADLINE: [(&str, OnDeadline); 3] = [
     ("fail_graph", OnDeadline::FailGraph),
     ("skip_successors", OnDeadline::SkipSuccessors),
@@ -99,22 +110,38 @@ pub(super) fn compile(
     bundle: Bundle,
     mut errors: Errors,
 ) -> Result<GraphDefinition, Vec<Fault>> {
-    let place = Place { tree, path: &Path::Root };
-    let Some(fields) = Fields::read(place, &FIELDS, &mut errors) else { return Err(errors.finish()) };
-    let id = fields.required("id", &mut errors, parsed::<Name>);
-    let on_failure = fields.optional("on_failure", &mut errors, |place, errors| place.one_of(&ON_FAILURE, errors));
-    let on_deadline = fields.optional("on_deadline", &mut errors, |place, errors| place.one_of(&ON_DEADLINE, errors));
+    let graph = compile_nested(tree, limits, bundle, Nesting::default(), &mut errors);
+    // A submitted graph may have a `result`, so that a sub-graph's file also runs by itself.
+    graph
+        .filter(|_| errors.is_empty())
+        .map(|graph| GraphDefinition { result: None, ..graph })
+        .ok_or_else(|| errors.finish())
+}
+
+/// Compiles a graph or a sub-graph. The result is valid only if there are no errors.
+fn compile_nested(
+    tree: &Tree<'_>,
+    limits: &Limits,
+    bundle: Bundle,
+    nesting: Nesting<'_>,
+    errors: &mut Errors,
+) -> Option<GraphDefinition> {
+    let fields = Fields::read(Place { tree, path: &Path::Root }, &FIELDS, errors)?;
+    let id = if nesting.depth == 0 { fields.required("id", errors, parsed::<Name>) } else { Name::new("child").ok() };
+    let on_cancel = fields.optional("on_cancel", errors, |place, errors| place.one_of(&ON_CANCEL, errors));
+    let on_failure = fields.optional("on_failure", errors, |place, errors| place.one_of(&ON_FAILURE, errors));
+    let on_deadline = fields.optional("on_deadline", errors, |place, errors| place.one_of(&ON_DEADLINE, errors));
     let max_parallel =
-        fields.optional("max_parallel", &mut errors, |place, errors| place.whole_number(1..=MAX_LIMIT, errors));
-    fields.optional("files", &mut errors, |place, errors| {
+        fields.optional("max_parallel", errors, |place, errors| place.whole_number(1..=MAX_LIMIT, errors));
+    fields.optional("files", errors, |place, errors| {
         let lacks_bundle = !files::patterns(place, errors)?.is_empty() && matches!(bundle, Bundle::Submitted(None));
         lacks_bundle.then(|| place.report(errors, || no_bundle("submit")))
     });
     let bundle = if let Bundle::Submitted(digest) = bundle { digest } else { None };
-    let defaults = fields.optional("defaults", &mut errors, Defaults::read).unwrap_or_default();
-    let nodes = fields.required("nodes", &mut errors, |place, errors| {
-        let declared = Declarations::read(place, limits, errors)?;
-        let mut nodes = Compiler::new(&declared, defaults, limits, errors).nodes()?;
+    let defaults = fields.optional("defaults", errors, Defaults::read).unwrap_or_default();
+    let (nodes, result) = fields.required("nodes", errors, |place, errors| {
+        let declared = Declarations::read(place, nesting, limits, errors)?;
+        let mut nodes = Compiler::new(&declared, defaults, tree.field("defaults"), limits, errors).nodes()?;
         cycles::check(&nodes, &declared, errors);
         if let Err(added) = control::attach_finalizers(&mut nodes, limits) {
             place.report(errors, || {
@@ -122,15 +149,17 @@ pub(super) fn compile(
                 format!("the nodes with when and no after would have {added} dependencies, more than {most}; add after")
             });
         }
-        Some(nodes)
-    });
-    match (id, nodes) {
-        (Some(id), Some(nodes)) if errors.is_empty() => {
-            let (on_failure, on_deadline) = (on_failure.unwrap_or_default(), on_deadline.unwrap_or_default());
-            Ok(GraphDefinition { id, on_failure, on_deadline, max_parallel, bundle, nodes })
-        }
-        _ => Err(errors.finish()),
-    }
+        let resolver = Resolver { declared: &declared, of: NodeNo(u32::MAX) };
+        Some((
+            nodes,
+            fields.optional("result", errors, |place, errors| {
+                Some(ArgsCompiler::compile(place, resolver, &[], errors).0)
+            }),
+        ))
+    })?;
+    let (on_failure, on_deadline, on_cancel) =
+        (on_failure.unwrap_or_default(), on_deadline.unwrap_or_default(), on_cancel.unwrap_or_default());
+    Some(GraphDefinition { id: id?, on_failure, on_deadline, max_parallel, bundle, on_cancel, result, nodes })
 }
 
 /// The graph's `defaults`, which apply to nodes that omit these fields.
@@ -139,15 +168,17 @@ struct Defaults {
     timeout: Option<Span>,
     retries: Option<u32>,
     shell: Shell,
+    backoff: Option<Backoff>,
 }
 
 impl Defaults {
     fn read(place: Place<'_, '_>, errors: &mut Errors) -> Option<Self> {
-        let fields = Fields::read(place, &["timeout", "retries", "shell"], errors)?;
+        let fields = Fields::read(place, &["timeout", "retries", "shell", "backoff"], errors)?;
         Some(Self {
             timeout: fields.optional("timeout", errors, timeout),
             retries: fields.optional("retries", errors, retries),
             shell: fields.optional("shell", errors, Shell::read).unwrap_or_default(),
+            backoff: fields.optional("backoff", errors, options::backoff),
         })
     }
 }

@@ -23,16 +23,23 @@ const DATA_FIELDS: [&str; 2] = ["for_each", "approval"];
 /// Returns the first warnings about `graph`. `implied` names the parameters that it gets without declaring them.
 pub(super) fn warnings(graph: &Tree<'_>, implied: &[&str]) -> Vec<Fault> {
     let mut warnings = Warnings(Errors::default());
-    warnings.graph(graph, &Path::Root, implied, &Speller::default());
+    warnings.graph(graph, &Path::Root, implied, None, &Speller::default());
     warnings.0.finish()
 }
 
 struct Warnings(Errors);
 
 impl Warnings {
-    fn graph(&mut self, graph: &Tree<'_>, path: &Path<'_>, implied: &[&str], speller: &Speller) {
+    fn graph(
+        &mut self,
+        graph: &Tree<'_>,
+        path: &Path<'_>,
+        implied: &[&str],
+        shell: Option<&Tree<'_>>,
+        speller: &Speller,
+    ) {
         let Some(nodes) = graph.field("nodes") else { return };
-        let scope = Scope::new(graph, nodes, implied, speller);
+        let scope = Scope::new(graph, nodes, implied, shell, speller);
         for_each_child(nodes, &Path::Key(path, "nodes"), |node, path| {
             if self.is_full() {
                 return;
@@ -40,7 +47,7 @@ impl Warnings {
             self.node(node, path, &scope.in_node(node));
             if let Some(child) = node.field("graph") {
                 let args: Vec<&str> = keys_of(node.field("args")).collect();
-                self.graph(child, &Path::Key(path, "graph"), &args, speller);
+                self.graph(child, &Path::Key(path, "graph"), &args, scope.default_shell, speller);
             }
         });
     }

@@ -43,7 +43,7 @@ pub struct BackoffDocument {
 }
 
 /// The allowed backoff factors, in percent: waits never shrink, and grow at most tenfold.
-const FACTORS_PERCENT: std::ops::RangeInclusive<u32> = 100..=1_000;
+pub(super) const FACTORS_PERCENT: std::ops::RangeInclusive<u32> = 100..=1_000;
 
 fn default_timeout() -> String {
     Manifest::DEFAULT_TIMEOUT.to_string()

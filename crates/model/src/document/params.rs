@@ -12,7 +12,7 @@ use super::path::Path;
 use super::place::Place;
 use super::quote::quote;
 use super::read::ParseError;
-use super::{Position, Tree, Value, json, literal, suggestion};
+use super::{Key, Position, Tree, Value, json, literal, suggestion};
 
 const PATH: Path<'static> = Path::Key(&Path::Root, "params");
 
@@ -25,6 +25,9 @@ pub(super) const REQUIRED: &str = "is required and has no value";
 /// The maximum number of declared names that an unknown-parameter error lists.
 const MAX_LISTED: usize = 20;
 
+/// Starts the text that stands for an argument of a sub-graph until its value is known.
+pub(super) const STAND_IN: &str = "param-";
+
 /// The parameters of one submission. A parameter is `None` if an error was reported for its declaration or value.
 #[derive(Default)]
 pub(super) struct Params<'a>(BTreeMap<Cow<'a, str>, Option<Param<'a>>>);
@@ -33,6 +36,8 @@ pub(super) struct Params<'a>(BTreeMap<Cow<'a, str>, Option<Param<'a>>>);
 pub(super) struct Param<'a> {
     pub(super) tree: Tree<'a>,
     pub(super) extent: Extent,
+    /// Whether `tree` is the real value, and not a stand-in for a sub-graph's argument.
+    pub(super) is_known: bool,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -85,6 +90,62 @@ impl<'a> Params<'a> {
         params
     }
 
+    /// The parameters of a sub-graph: its node's `args`, of which `None` is not known yet. If the sub-graph declares
+    /// `params`, the arguments must match them, and a missing or null argument takes its default.
+    pub(super) fn of_child(
+        declared: Option<&Tree<'a>>,
+        args: Vec<(Key<'a>, Option<Tree<'a>>)>,
+        errors: &mut Errors,
+    ) -> Self {
+        let (mut params, mut types, mut required) = (Self::default(), BTreeMap::new(), Vec::new());
+        let entries = match declared {
+            Some(Tree { value: Value::Map(entries), .. }) => entries.as_slice(),
+            Some(tree) => {
+                Place { tree, path: &PATH }.wrong_type(errors, "a map from name to default value");
+                &[]
+            }
+            None => &[],
+        };
+        for (key, tree) in entries {
+            let path = Path::Key(&PATH, &key.text);
+            let named = tree.only_field(REQUIRED_KEY).map(|tree| Place { tree, path: &path }.one_of(&TYPES, errors));
+            let has_default = named.is_none() && tree.value != Value::Null;
+            types.insert(&*key.text, named.unwrap_or(Type::of(&tree.value)));
+            required.extend((!has_default).then_some(key));
+            params.0.insert(key.text.clone(), has_default.then(|| Param::new(tree.clone())));
+        }
+        for (Key { text: name, position }, value) in args {
+            let (path, kind) = (Path::Key(&PATH, &name), types.get(&*name).copied());
+            if !is_name(&name) {
+                errors.add(&path, position, || "a parameter's name consists of A-Z, a-z, 0-9, '_' and '-'".to_owned());
+            } else if declared.is_some() && kind.is_none() {
+                errors.add(&PATH, position, || format!("the node's args give a value, but {}", params.unknown(&name)));
+            }
+            let Some(tree) = value else {
+                let tree = Tree { value: Value::String(format!("{STAND_IN}{name}").into()), position };
+                params.0.insert(name, Some(Param { is_known: false, ..Param::new(tree) }));
+                continue;
+            };
+            if tree.value == Value::Null && params.0.get(&name).is_some_and(Option::is_some) {
+                continue;
+            }
+            if let Some((expected, _)) =
+                TYPES.iter().find(|(_, one)| kind == Some(Some(*one)) && Type::of(&tree.value) != Some(*one))
+            {
+                errors.add(&path, position, || {
+                    format!("must be a {expected}, but the node's args give {}", tree.value.kind())
+                });
+            }
+            params.0.insert(name, Some(Param::new(tree)));
+        }
+        for key in required.into_iter().filter(|key| params.0[&key.text].is_none()) {
+            errors.add(&Path::Key(&PATH, &key.text), key.position, || {
+                "has no default; give it in the node's args".to_owned()
+            });
+        }
+        params
+    }
+
     /// Looks up a parameter by name, and reports an error at `position` if it is not declared.
     pub(super) fn find(
         &self,
@@ -125,7 +186,7 @@ impl<'a> Params<'a> {
 impl<'a> Param<'a> {
     fn new(mut tree: Tree<'a>) -> Self {
         literal::protect(&mut tree);
-        Self { extent: Extent::of(&tree), tree }
+        Self { extent: Extent::of(&tree), tree, is_known: true }
     }
 }
 

@@ -7,8 +7,8 @@ use super::{Format, Key, ReadOptions, Tree, Value, expansion, graph, read};
 use crate::{Fault, FilePattern, GraphDefinition, Limits, Name, Schedule, ScheduledTime, WallTime};
 
 /// Fields of a graph, of its `defaults` or of a node that Antfarm 0.1.1 does not know, apart from those for files.
-const LEVEL_3_FIELDS: [&str; 8] =
-    ["shell", "if", "graph", "optional", "approval", "backoff", "description", "on_cancel"];
+const LEVEL_3_FIELDS: [&str; 9] =
+    ["shell", "if", "graph", "optional", "approval", "backoff", "description", "on_cancel", "result"];
 
 impl Schedule {
     /// The graph of one run, with this id and with values for [`Self::TIME_PARAMS`]. The caller sets its bundle.
@@ -34,7 +34,10 @@ impl Schedule {
     pub fn level_3_field(&self, limits: &Limits) -> Option<&'static str> {
         let tree = read::parse(self.graph.as_bytes(), limits).ok()?;
         let time = ScheduledTime::utc(WallTime(0));
-        let find = |map: &Tree<'_>| LEVEL_3_FIELDS.into_iter().find(|name| map.field(name).is_some());
+        let find = |map: &Tree<'_>| {
+            let joins = map.field("when").is_some_and(|when| when.value == Value::String("none_failed".into()));
+            LEVEL_3_FIELDS.into_iter().find(|name| map.field(name).is_some()).or(joins.then_some("when: none_failed"))
+        };
         let in_nodes = |nodes: &Tree<'_>| match &nodes.value {
             Value::Map(entries) => entries.iter().find_map(|(_, node)| find(node)),
             Value::List(nodes) => nodes.iter().find_map(find),

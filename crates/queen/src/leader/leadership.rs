@@ -10,6 +10,7 @@ use antfarm_scheduler::{AccessCommand, Command, Entry, Outcome, Refusal, Setting
 use super::clock_sync::ClockSync;
 use super::connections::{Connection, Connections};
 use super::context::Context;
+use super::evaluator::Evaluator;
 use super::foragers::Foragers;
 use super::planner::Planner;
 use super::proposals::{Item, Origin, Proposals, Settled, fail_all};
@@ -34,6 +35,7 @@ pub(super) struct Leadership {
     foragers: Foragers,
     _clock_sync: ClockSync,
     schedules: Schedules,
+    evaluator: Evaluator,
 }
 
 /// Why a leadership must end.
@@ -60,6 +62,7 @@ impl Leadership {
             foragers: Foragers::new(context.clone()),
             _clock_sync: ClockSync::start(&context.shared, context.clock.clone()),
             schedules: Schedules::start(context.clone()),
+            evaluator: Evaluator::start(context.clone()),
             context,
         }
     }
@@ -286,6 +289,7 @@ impl Leadership {
         let now = self.context.clock.monotonic();
         self.context.shared.metrics.commit_latency(now.saturating_sub(proposed_at));
         self.foragers.on_events(&outcome.events, now);
+        self.evaluator.on_applied();
         self.schedules.on_applied(items.iter().flat_map(|item| &item.commands), &outcome.events);
         if items.iter().flat_map(|item| &item.commands).any(|command| matches!(command, Command::Files(_))) {
             self.foragers.follow_marker();

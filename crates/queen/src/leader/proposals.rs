@@ -185,6 +185,7 @@ fn size_of_command(command: &Command) -> usize {
         }
         Command::Schedule(command) => command.size(),
         Command::Files(command) => command.size(),
+        Command::Flow(command) => command.size(),
         Command::Request(command) => match **command {
             RequestCommand::Finish { error: Some(_), .. } => COMMAND_BYTES + RequestError::MAX_DETAIL_BYTES,
             RequestCommand::Guard { .. } | RequestCommand::Start(_) | RequestCommand::Finish { .. } => 0,

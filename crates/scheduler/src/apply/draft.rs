@@ -99,7 +99,7 @@ impl Content {
         for (no, node) in shape.nodes() {
             let (unresolved, unsettled) = (shape.dependency_count(no), node.instances());
             let state = match (unresolved, node.not_before) {
-                (0, None) if shape.control(no).is_none() => InstanceState::Ready,
+                (0, None) if shape.is_unconditional(no) => InstanceState::Ready,
                 (_, _) => InstanceState::Waiting,
             };
             if unresolved == 0 {

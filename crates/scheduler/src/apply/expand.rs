@@ -8,7 +8,7 @@ use super::resolve::Metered;
 use super::work::cost;
 use crate::collections::{CHUNK, Chunked};
 use crate::command::Event;
-use crate::state::{Change, Instance, InstanceId, InstanceState, Instances, Shape, Task};
+use crate::state::{Change, ConditionState, Instance, InstanceId, InstanceState, Instances, Shape, Stage, Task};
 
 impl Step<'_> {
     /// Makes the instances of a `for_each` node ready. `bytes` is the length of its arguments without the items.
@@ -31,7 +31,9 @@ impl Step<'_> {
         }
         let has_items = self.state.graph(graph).is_some_and(|record| record.has_item_arguments(node));
         self.run_next(Task::Sweep { node, next: 0, change: Change::Ready });
-        if has_items {
+        if shape.options(node).filters_items() {
+            self.set_condition(graph, node, ConditionState::PerItem { bytes }); // only the items that pass are checked
+        } else if has_items {
             self.run_next(Task::CheckItems { node, next: 0, bytes });
         }
     }
@@ -65,8 +67,7 @@ impl Step<'_> {
     /// list.
     fn succeed_without_items(&mut self, only: &Instances) {
         self.charge(2 * cost::TRANSITION);
-        self.set(only.first(), InstanceState::Ready, None);
-        self.succeed(only, &"[]".into(), None);
+        self.succeed_without_attempt(only.first(), &"[]".into());
     }
 
     /// Replaces the node's only instance with `count` instances. If that instance needed a decision after a restore, so
@@ -106,13 +107,27 @@ impl Step<'_> {
         Some(only)
     }
 
-    /// Fails instance `index` if its item lacks a field that the arguments use, or makes the arguments too large.
     pub(super) fn check_item(&mut self, graph: GraphNo, node: NodeNo, index: u32, bytes: u32) {
-        let Some(record) = self.state.graph(graph).filter(|_| self.is_active(graph)) else { return };
-        let Some(instance) = record.instance(node, index) else { return };
+        let id = InstanceId { graph, node, index };
+        if self.is_active(graph) && self.instance(id).is_some() {
+            self.run_next(Task::CheckItems { node, next: index + 1, bytes });
+            self.check_item_arguments(id, bytes);
+        }
+    }
+
+    /// Fails an instance if its item lacks a field that the arguments use, or makes the arguments too large. Returns
+    /// whether it passed.
+    pub(super) fn check_item_arguments(
+        &mut self,
+        id @ InstanceId { graph, node, index }: InstanceId,
+        bytes: u32,
+    ) -> bool {
+        let Some((record, instance)) = self.state.instance(id).filter(|(_, it)| it.stage != Stage::InChild) else {
+            return false;
+        };
         let is_waiting = instance.state == InstanceState::Waiting && instance.held_until.is_none();
         let results = Metered::new(record);
-        let Some(template) = results.template(node) else { return };
+        let Some(template) = results.template(node) else { return false };
         let mut parts = template.control.placeholders.iter().filter(|one| is_waiting && one.variable == Variable::Item);
         let item = template.item(index);
         let read = parts.clone().count() * (cost::BULK * cost::EVENT + item.map_or(0, str::len));
@@ -120,14 +135,17 @@ impl Step<'_> {
             Ok((sum + template.part_of(item, placeholder)?.len()).saturating_sub(Reference::PLACEHOLDER.len()))
         });
         self.charge((read + results.scanned()) / cost::BULK);
-        self.run_next(Task::CheckItems { node, next: index + 1, bytes });
         let limit = self.state.args_limit();
         let why = match &measured {
-            &Ok(size) if size <= limit => return self.note_arguments_size(graph, node, size),
+            &Ok(size) if size <= limit => {
+                self.note_arguments_size(graph, node, size);
+                return true;
+            }
             Err(RenderError::MissingPointer { pointer, .. }) => Failure::MissingItemPointer { index, pointer },
             Ok(_) | Err(_) => Failure::ArgumentsTooLarge { limit },
         };
         self.charge(cost::TRANSITION);
-        self.fail(InstanceId { graph, node, index }, why);
+        self.fail(id, why);
+        false
     }
 }

@@ -72,6 +72,20 @@ pub(super) enum Failure<'a> {
     TooManyItems { count: usize, limit: u64 },
     #[error("item {index} of the for_each list has nothing at {pointer}, which $item refers to")]
     MissingItemPointer { index: u32, pointer: &'a str },
+    #[error("the condition in `if` cannot be evaluated: {0}")]
+    Condition(&'a str),
+    #[error("rejected by {by}{}{why}", if .why.is_empty() { "" } else { ": " })]
+    Rejected { by: &'a str, why: &'a str },
+    #[error("the sub-graph cannot start: {0}")]
+    InvalidChild(&'a str),
+    #[error("the sub-graph cannot start, because a graph has at most {limit} {unit}")]
+    NoRoomForChild { limit: u64, unit: &'a str },
+    #[error("{node} failed: {why:.1000}")]
+    InChild { node: &'a str, why: &'a str },
+    #[error("the result of {node} has nothing at {pointer}, which the sub-graph's result refers to")]
+    MissingResultPointer { node: &'a str, pointer: &'a str },
+    #[error("the sub-graph's result exceeds limits.result_bytes ({limit} bytes): select a smaller part, or use files")]
+    ChildResultTooLarge { limit: usize },
 }
 
 impl<'a> Failure<'a> {

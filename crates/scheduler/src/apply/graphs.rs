@@ -1,11 +1,11 @@
 //! Stops a graph early, or finishes it when all its instances are final.
 
-use antfarm_model::GraphNo;
+use antfarm_model::{ForagerNo, GraphNo};
 
 use super::Step;
 use super::work::cost;
 use crate::command::Event;
-use crate::state::{CancelReason, GraphPhase, GraphState, InstanceId, InstanceState};
+use crate::state::{AttemptId, CancelReason, GraphPhase, GraphState, InstanceId, InstanceState};
 
 impl Step<'_> {
     /// Sets a graph's final state, stops its assignments and cancels its open attempts. Unstarted instances are not
@@ -29,19 +29,25 @@ impl Step<'_> {
         let open = self.state.open_attempts(graph).filter(|(id, _)| record.forbids_start(id.instance.node));
         let open: Vec<_> = open.map(|(id, forager)| (*id, forager)).collect();
         for (id, forager) in open {
-            self.charge(cost::TRANSITION);
-            self.cancel_attempt(id, forager, CancelReason::GraphStopped);
-            let irrevocable = self.shape(graph).is_some_and(|shape| shape.is_irrevocable(id.instance.node));
-            let running = self.instance(id.instance).is_some_and(|instance| !instance.state.is_final());
-            if running && !irrevocable {
-                self.set(id.instance, InstanceState::Cancelled, None);
-            }
+            self.cancel_blocked(id, forager);
+        }
+    }
+
+    pub(super) fn cancel_blocked(&mut self, id: AttemptId, forager: ForagerNo) {
+        self.charge(cost::TRANSITION);
+        self.cancel_attempt(id, forager, CancelReason::GraphStopped);
+        let irrevocable = self.shape(id.instance.graph).is_some_and(|shape| shape.is_irrevocable(id.instance.node));
+        let running = self.instance(id.instance).is_some_and(|instance| !instance.state.is_final());
+        if running && !irrevocable {
+            self.set(id.instance, InstanceState::Cancelled, None);
         }
     }
 
     fn drop_pending_work(&mut self, graph: GraphNo) {
         self.state.index.ready.remove(graph);
         self.state.index.timers.cancel_schedule(&self.state.core.graphs[&graph]);
+        self.state.index.timers.cancel_children(&self.state.core.graphs[&graph]);
+        self.state.index.waits.remove_graph(graph);
         self.drop_tasks(graph);
     }
 
@@ -52,10 +58,11 @@ impl Step<'_> {
         if record.finished_at.is_some() || record.has_unfinished() {
             return;
         }
-        let any = |state| record.counts.of(state) > 0;
+        let any = |state| record.counts.of(state) > record.results.failures.counts.of(state);
         let halted_by = record.stopped_by.and_then(|id| record.instance(id.node, id.index)).map(|by| by.state);
         let final_state = match record.phase {
             GraphPhase::Stopped(final_state) => final_state,
+            GraphPhase::Running | GraphPhase::Paused if record.cleaning_up => GraphState::Cancelled,
             GraphPhase::Running | GraphPhase::Paused if halted_by == Some(InstanceState::Expired) => {
                 GraphState::Expired
             }

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use antfarm_model::{Elapsed, Fence, ForagerNo, OnDeadline, OnFailure};
 
 use super::Step;
+use super::conditions::defers_halt;
 use super::failure::Failure;
 use crate::index::Timer;
 use crate::state::{Attempts, CancelReason, GraphState, InstanceId, InstanceState, Instances, Shape, Task};
@@ -36,7 +37,8 @@ impl Step<'_> {
         let Some(shape) = self.shape(id.graph) else { return };
         self.set_equal(instances, InstanceState::Failed, None, |instance| instance.history_mut().text = Some(why));
         self.cancel_open(instances, CancelReason::Superseded);
-        match shape.graph().on_failure {
+        match shape.policies(id.node).0 {
+            _ if shape.options(id.node).optional => self.tolerate(instances),
             OnFailure::FailGraph => self.fail_graph(&shape, id, GraphState::Failed),
             OnFailure::Continue => self.spawn(id.graph, [skip_task(&shape, id, false)]),
         }
@@ -57,7 +59,8 @@ impl Step<'_> {
             return; // the program's exit or an operator's decision sets the final state
         }
         self.set_equal(instances, InstanceState::Expired, None, |_| {});
-        match shape.graph().on_deadline {
+        match shape.policies(id.node).1 {
+            _ if shape.options(id.node).optional => self.tolerate(instances),
             OnDeadline::FailGraph => self.fail_graph(&shape, id, GraphState::Expired),
             OnDeadline::SkipSuccessors => self.spawn(id.graph, [skip_task(&shape, id, false)]),
             OnDeadline::Continue => {
@@ -68,11 +71,16 @@ impl Step<'_> {
         self.finish_graph(id.graph);
     }
 
+    fn tolerate(&mut self, instances: &Instances) {
+        let release = self.settle(instances, true);
+        self.spawn(instances.graph, [release]);
+    }
+
     /// Applies the `fail_graph` policy. If the graph has conditional nodes, they can still run while its other nodes
     /// are skipped or cancelled. Otherwise the whole graph stops.
     fn fail_graph(&mut self, shape: &Shape, by: InstanceId, final_state: GraphState) {
         if shape.has_conditions() {
-            let halt = self.halt_graph(by);
+            let halt = if defers_halt(shape, by.node) { None } else { self.halt_graph(shape, by) };
             self.spawn(by.graph, [skip_task(shape, by, false), halt]);
         } else {
             self.stop_graph(by.graph, final_state, Some(by));
@@ -89,7 +97,7 @@ impl Step<'_> {
         history.failures += 1;
         let failures = history.failures;
         if retryable && failures <= shape.retries(id.node) {
-            let wait = shape.tool(id.node).backoff.after(failures);
+            let wait = shape.backoff(id.node).after(failures);
             self.start_backoff(id, now.plus(wait));
         } else {
             self.fail(id, why);

@@ -9,17 +9,22 @@ use super::Step;
 use super::failure::Failure;
 use super::work::cost;
 use crate::levels::Rule;
-use crate::state::{Change, GraphPhase, GraphRecord, NodeSpec, Shape, Task, Template};
+use crate::state::{Change, ConditionState, GraphPhase, GraphRecord, NodeSpec, Shape, Task, Template};
 
 impl Step<'_> {
     pub(super) fn resolve_root(&mut self, graph: GraphNo, shape: &Shape, next: u32) {
         if (next as usize) < shape.node_count() {
-            self.run_next(Task::Roots { next: next + 1 });
-            self.resolve_node(graph, shape, NodeNo(next));
+            if !shape.is_boundary(next + 1) {
+                self.run_next(Task::Roots { next: next + 1 });
+            }
+            match shape.owner(NodeNo(next)) {
+                Some(child) => self.visit_child_node(graph, shape, child, NodeNo(next)),
+                None => self.resolve_node(graph, shape, NodeNo(next)),
+            }
         }
     }
 
-    /// Makes a node ready or fails it. Does nothing while the node waits for a dependency or `not_before`; callers call
+    /// Makes a node ready or fails it. Does nothing while the node waits for a dependency, a verdict or `not_before`; callers call
     /// this again as each condition is met.
     pub(super) fn resolve_node(&mut self, graph: GraphNo, shape: &Shape, node: NodeNo) {
         let active = self.state.graph(graph).filter(|graph| !matches!(graph.phase, GraphPhase::Stopped(_)));
@@ -27,10 +32,18 @@ impl Step<'_> {
         if progress.is_none_or(|progress| progress.unresolved > 0 || progress.skipped || progress.unsettled == 0) {
             return;
         }
-        let gate = active.and_then(|graph| graph.gates.get(node.0 as usize));
-        if shape.when(node) == When::Failure && gate.is_some_and(|gate| gate.failures.iter().all(|(of, _)| *of == node))
-        {
+        let (Some(record), options) = (active, shape.options(node)) else { return };
+        let follows_failure =
+            || record.gates.get(node.0 as usize).is_some_and(|gate| gate.failures.iter().any(|(of, _)| *of != node));
+        if (shape.when(node) == When::Failure && !follows_failure()) || (options.none_failed && follows_failure()) {
             return self.skip_untriggered(graph, node);
+        }
+        if !record.is_reached(node) {
+            return self.set_condition(graph, node, ConditionState::Evaluating);
+        }
+        if options.optional && record.is_overdue(node, self.wall()) {
+            self.release_withheld(graph, node);
+            return self.spawn(graph, [Some(Task::Sweep { node, next: 0, change: Change::Expire })]);
         }
         let is_due = |spec: &NodeSpec<'_>| spec.not_before.is_none_or(|moment| moment <= self.wall());
         let Some(spec) = shape.node(node).filter(is_due) else { return };
@@ -48,7 +61,7 @@ impl Step<'_> {
     /// would, but copies nothing.
     pub(super) fn check_arguments(&mut self, graph: GraphNo, shape: &Shape, node: NodeNo, next: u32, bytes: u32) {
         let (Some(record), Some(spec)) = (self.state.graph(graph), shape.node(node)) else { return };
-        if shape.when(node) != When::Success {
+        if shape.is_lenient(node) {
             return self.check_conditional(graph, shape, node);
         }
         let results = Metered::new(record);
@@ -124,8 +137,7 @@ impl<'a> Metered<'a> {
     }
 
     pub(super) fn template(&self, node: NodeNo) -> Option<Template<'_, Self>> {
-        let (record, shape) = (self.record, self.record.shape());
-        Some(Template { record, node, spec: shape.node(node)?, control: shape.control(node)?, results: self })
+        Template::new(self.record, node, self)
     }
 
     /// Returns the length of the value of reference `number`, or `None` if there is no such reference. `bytes` is the

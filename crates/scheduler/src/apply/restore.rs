@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use antfarm_model::{Fence, GraphNo, LogIndex, Span};
+use antfarm_model::{Fence, GraphNo, LogIndex, NodeNo, Span};
 
 use super::draft::Drafts;
 use super::failure::Failure;
@@ -62,7 +62,7 @@ impl State {
             let pause = if was_running { None } else { graph.restore_pause().or(Some(RestorePause::ByOperator)) };
             graph.restored_mut().pause = pause.or(Some(RestorePause::ByRestore));
             graph.phase = GraphPhase::Paused;
-            require_decisions(graph, &unknown);
+            require_decisions(graph, (0..).map(NodeNo).take(graph.shape.node_count()), &unknown);
         }
         core.schedules.pause_all();
         core.uploads.clear();
@@ -117,10 +117,10 @@ impl State {
 }
 
 /// Moves unfinished irrevocable instances to `needs_decision`. The caller must rebuild the indexes.
-fn require_decisions(graph: &mut GraphRecord, unknown: &ClosedAttempt) {
+fn require_decisions(graph: &mut GraphRecord, nodes: impl Iterator<Item = NodeNo>, unknown: &ClosedAttempt) {
     let shape = Arc::clone(&graph.shape);
     let [of_one, of_items] = [Failure::Restored, Failure::RestoredWithoutList].map(Failure::text);
-    for (node, _) in shape.nodes().filter(|(node, _)| shape.is_irrevocable(*node)) {
+    for node in nodes.filter(|node| shape.is_irrevocable(*node)) {
         let (all, why) = (graph.all_of(node), if graph.lacks_list(node) { &of_items } else { &of_one });
         for run in graph.equal_ranges(&all).collect::<Vec<_>>() {
             let Some(before) = graph.instance(node, run.start).map(|first| first.state) else { continue };
@@ -143,6 +143,22 @@ fn require_decisions(graph: &mut GraphRecord, unknown: &ClosedAttempt) {
 }
 
 impl Step<'_> {
+    /// In a restored graph, asks for a decision on each irrevocable instance of a new child. The previous cluster may
+    /// have started the same child after the backup.
+    pub(super) fn require_child_decisions(&mut self, graph: GraphNo, child: u32) {
+        let Some(shape) = self.shape(graph).filter(|_| self.is_restored(graph)) else { return };
+        let (Some(child), Some(predecessor)) = (shape.child(child), self.state.predecessor()) else { return };
+        let (unknown, fence) =
+            (ClosedAttempt { fence: predecessor.first_lost, ..self.state.unknown_attempt() }, self.fence());
+        for node in child.nodes().filter(|node| shape.is_irrevocable(*node)) {
+            let Some(record) = self.graph_mut(graph) else { return };
+            require_decisions(record, std::iter::once(node), &unknown);
+            record.restored_mut().listed_at.insert(node, fence);
+            let all = record.all_of(node);
+            self.recount_unproven(&all);
+        }
+    }
+
     /// Marks all foragers as lost and closes their attempts. These losses do not count towards the poison limit,
     /// because the instances did not cause them.
     fn lose_all_foragers(&mut self) {

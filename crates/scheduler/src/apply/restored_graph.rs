@@ -19,12 +19,11 @@ impl Step<'_> {
         self.state.restore_base().is_some_and(|base| graph.0 < base) && self.state.follows(Rule::RestoredGraphs)
     }
 
-    /// Whether a node waits for neither a dependency nor `not_before`.
+    /// Whether a node waits for no dependency, verdict or `not_before`.
     fn may_start(&self, graph: GraphNo, node: NodeNo) -> bool {
         self.state.graph(graph).is_some_and(|record| {
             let not_before = record.shape().node(node).and_then(|spec| spec.not_before);
-            record.progress(node).is_some_and(|progress| progress.unresolved == 0)
-                && not_before.is_none_or(|moment| moment <= self.wall())
+            record.is_reached(node) && not_before.is_none_or(|moment| moment <= self.wall())
         })
     }
 
@@ -60,7 +59,8 @@ impl Step<'_> {
         let progress = self.state.graph(id.graph).and_then(|graph| graph.progress(id.node).copied());
         let (Some(spec), Some(progress)) = (shape.node(id.node), progress) else { return };
         let is_literal = spec.references().len() == 0 && shape.control(id.node).is_none();
-        if self.may_start(id.graph, id.node) && !progress.skipped && (is_literal || self.has_valid_arguments(id)) {
+        let is_cleared = !progress.skipped && !shape.options(id.node).filters_items();
+        if self.may_start(id.graph, id.node) && is_cleared && (is_literal || self.has_valid_arguments(id)) {
             return self.requeue(id);
         }
         if self.cancel_or_expire(id) {
@@ -140,6 +140,7 @@ impl Step<'_> {
         let Some(record) = core.graphs.get_mut(&graph).map(Arc::make_mut) else { return };
         index.timers.cancel_schedule(record);
         record.checkpoint.fired = 0;
+        index.timers.wake_children(record);
         change(&mut record.shape);
     }
 }

@@ -10,8 +10,8 @@ use super::{Answer, Step};
 use crate::command::{Event, Refusal, Retry};
 use crate::machine::State;
 use crate::state::{
-    Anchor, Checkpoint, Gate, GraphPhase, GraphRecord, GraphState, Instance, InstanceState, NodeProgress, Reply,
-    ResultIndex, Scope, Task,
+    Anchor, Checkpoint, Child, ChildProgress, ConditionState, Gate, GraphPhase, GraphRecord, GraphState, Instance,
+    InstanceId, InstanceState, Instances, NodeProgress, Reply, ResultIndex, RetryPlan, Scope, Stage, Task,
 };
 
 /// Maximum number of irrevocable nodes that a refusal lists.
@@ -39,7 +39,7 @@ impl Step<'_> {
         self.check_overlap(retry.graph)?;
         let plan = record.retry_plan(retry.from);
         if !retry.repeat_irrevocable {
-            self.state.check_no_repeats(record, &plan)?;
+            self.state.check_no_repeats(record, &plan.nodes)?;
         }
         self.state.index.finished.remove(&(finished, retry.graph));
         self.restart(retry.graph, &plan);
@@ -48,17 +48,20 @@ impl Step<'_> {
 
     /// Resets the planned instances without emitting an event for each. Watchers re-read the graph after the single
     /// graph event.
-    fn restart(&mut self, graph: GraphNo, plan: &[(NodeNo, Scope)]) {
+    fn restart(&mut self, graph: GraphNo, plan: &RetryPlan) {
         let State { core, index, garbage, .. } = &mut *self.state;
         let Some(record) = core.graphs.get_mut(&graph).map(Arc::make_mut) else { return };
-        for &(node, scope) in plan {
+        for &(node, scope) in &plan.nodes {
             let unsettled = reset_instances(record, node, scope);
             reset_progress(record, node, unsettled);
         }
+        plan.discarded.iter().for_each(|child| discard_child(record, *child));
+        plan.resumed.iter().for_each(|child| resume_child(record, *child));
+        record.cleaning_up = false;
         Arc::make_mut(&mut record.shape).set_anchor(Anchor {
             submitted_at: record.submitted_at,
             retried_at: Some(core.wall),
-            waived_until: None,
+            ..Anchor::default()
         });
         if let Some(restored) = &mut record.restored {
             restored.pause = None;
@@ -69,6 +72,8 @@ impl Step<'_> {
         record.run = record.run.saturating_add(1);
         index.ready.finish_removal(graph, garbage);
         index.timers.set_schedule(record);
+        index.waits.add_graph(record);
+        plan.resumed.iter().for_each(|child| index.timers.set_child(record, *child, Some(core.wall)));
         self.emit(Event::Graph { graph, state: GraphState::Running, finished: false });
         self.update_run(graph);
         self.spawn(graph, [Some(Task::Roots { next: 0 })]);
@@ -84,7 +89,7 @@ impl State {
         let is_repeated = |&&(node, scope): &&(NodeNo, Scope)| {
             record.shape.is_irrevocable(node)
                 && (record.distinct_instances(node))
-                    .any(|one| scope.includes(one) && (is_restored || one.may_have_taken_effect()))
+                    .any(|one| (scope == Scope::All || !one.is_done()) && (is_restored || one.may_have_taken_effect()))
         };
         let mut nodes: Vec<NodeNo> = plan.iter().filter(is_repeated).map(|(node, _)| *node).collect();
         if nodes.is_empty() {
@@ -99,6 +104,16 @@ impl State {
 /// Resets the instances in `scope` to waiting, keeping their attempt history and clearing their failure counts. Returns
 /// the number of instances reset.
 fn reset_instances(record: &mut GraphRecord, node: NodeNo, scope: Scope) -> u32 {
+    if record.shape.options(node).approval().is_some() {
+        // An early answer that was not used stays, unless what it approved is computed again.
+        for index in 0..record.instance_count(node) {
+            let is_rejected =
+                record.instance(node, index).is_some_and(|it| it.state == InstanceState::Failed && !it.is_done());
+            if scope == Scope::All || is_rejected {
+                record.answers.remove(&(node, index));
+            }
+        }
+    }
     if let Some(restored) = record.restored.as_mut().filter(|_| scope == Scope::All) {
         restored.unreleased.remove(&node);
     }
@@ -112,15 +127,21 @@ fn reset_instances(record: &mut GraphRecord, node: NodeNo, scope: Scope) -> u32 
         return 1;
     }
     let (all, mut reset) = (record.all_of(node), 0);
-    for run in record.equal_ranges(&all).collect::<Vec<_>>() {
-        let Some(first) = record.instance(node, run.start).filter(|first| scope.includes(first)) else { continue };
+    let runs: Vec<Instances> = match scope {
+        Scope::UnsucceededAnd(_) => all.iter().map(Instances::one).collect(),
+        Scope::Unsucceeded | Scope::All => record.equal_ranges(&all).collect(),
+    };
+    for run in runs {
+        let Some(first) = record.instance(node, run.start).filter(|first| scope.includes(run.start, first)) else {
+            continue;
+        };
         reset += run.len;
         if *first == Instance::default() {
             continue; // already reset; a write would needlessly copy shared chunks
         }
         record.counts.shift(first.state, InstanceState::Waiting, run.len);
         record.change_equal(&run, |instance| {
-            (instance.state, instance.masked) = (InstanceState::Waiting, false);
+            (instance.state, instance.masked, instance.stage) = (InstanceState::Waiting, false, Stage::None);
             instance.set_outputs(None);
             if instance.history.is_some() {
                 let history = instance.history_mut();
@@ -138,7 +159,7 @@ fn reset_progress(record: &mut GraphRecord, node: NodeNo, reset: u32) {
     for of in record.shape.node(node).into_iter().flat_map(|spec| spec.dependencies().into_keys()) {
         let has_succeeded = match of.index {
             Some(index) if record.is_unreleased(of.node, index) => false,
-            Some(index) => record.instance(of.node, index).is_some_and(|one| one.state == InstanceState::Succeeded),
+            Some(index) => record.instance(of.node, index).is_some_and(Instance::is_done),
             None => record.progress(of.node).is_some_and(|progress| progress.unsettled == 0),
         };
         unresolved += u32::from(!has_succeeded);
@@ -153,6 +174,37 @@ fn reset_progress(record: &mut GraphRecord, node: NodeNo, reset: u32) {
         *progress = NodeProgress { unresolved, unsettled, skipped: false };
     }
     if let Some(gate) = record.gates.get_mut(node.0 as usize) {
-        *gate = Gate { pending: reset + closed_gates, failures: Vec::new() };
+        let condition = if unsettled == 0 { gate.condition } else { ConditionState::Unknown };
+        *gate = Gate { pending: reset + closed_gates, failures: Vec::new(), condition };
+    }
+}
+
+/// Removes a child whose instances have all been reset.
+fn discard_child(record: &mut GraphRecord, child: u32) {
+    for node in record.shape.child(child).map(Child::nodes).into_iter().flatten() {
+        let all = record.all_of(node);
+        record.change_equal(&all, |instance| *instance = Instance::default());
+        record.counts.remove(InstanceState::Waiting, all.len);
+        record.large_arguments.remove(&node);
+        if let Some(progress) = record.progress_mut(node) {
+            *progress = NodeProgress::default();
+        }
+    }
+    if let Some(progress) = record.children.get_mut(child as usize) {
+        *progress = ChildProgress::default();
+    }
+    Arc::make_mut(&mut record.shape).discard(child);
+}
+
+/// Makes the parent of a child wait for the child's reset nodes.
+fn resume_child(record: &mut GraphRecord, child: u32) {
+    let Some(((node, index), nodes)) = record.shape.child(child).map(|it| (it.parent(), it.nodes())) else { return };
+    let pending =
+        nodes.filter_map(|node| record.gates.get(node.0 as usize)).map(|gate| u32::from(gate.pending > 0)).sum();
+    if let Some(progress) = record.children.get_mut(child as usize) {
+        *progress = ChildProgress { pending, ..ChildProgress::default() };
+    }
+    if let Some(parent) = record.instance_mut(InstanceId { graph: record.no, node, index }) {
+        parent.stage = Stage::InChild;
     }
 }

@@ -6,6 +6,7 @@ use antfarm_model::WallTime;
 
 use crate::command::{Command, Entry};
 use crate::machine::State;
+use crate::state::GraphPhase;
 
 impl State {
     /// Whether `wall` is behind the cluster's wall clock and the feature level allows [`Command::RewindWall`], which an
@@ -29,6 +30,9 @@ impl State {
     fn rewind_schedules(&mut self) {
         let (wall, timers) = (self.core.wall, &mut self.index.timers);
         for graph in self.core.graphs.values_mut() {
+            if !graph.children.is_empty() && !matches!(graph.phase, GraphPhase::Stopped(_)) {
+                timers.wake_children(Arc::make_mut(graph));
+            }
             let due = graph.shape().schedule().partition_point(|(moment, _)| *moment <= wall);
             if let Some(due) = u32::try_from(due).ok().filter(|due| *due < graph.checkpoint.fired) {
                 timers.cancel_schedule(graph);

@@ -13,7 +13,7 @@ use crate::index::Timer;
 use crate::machine::State;
 use crate::state::{
     Attempt, AttemptId, AttemptTimes, Attempts, CancelReason, ClosedAttempt, Ending, Forager, ForagerRecord,
-    GraphRecord, Instance, InstanceId, InstanceState, Instances, OpenAttempt, Shape,
+    GraphRecord, Instance, InstanceId, InstanceState, Instances, OpenAttempt, Shape, Stage,
 };
 
 /// The context for applying one log entry.
@@ -32,11 +32,13 @@ pub(super) struct Step<'a> {
     /// Tools whose limit usage has changed, so that `finish` must refresh their index entries.
     pub(super) metered_tools: BTreeSet<ToolNo>,
     pub(super) metered_graphs: BTreeSet<GraphNo>,
+    /// The graphs that [`Step::announce`] has emitted an event for.
+    pub(super) announced: BTreeSet<GraphNo>,
 }
 
 impl<'a> Step<'a> {
     pub(super) fn new(state: &'a mut State, drafts: &'a mut Drafts) -> Self {
-        let (work, guarded, events, changed, metered_tools, metered_graphs) = Default::default();
+        let (work, guarded, events, changed, metered_tools, metered_graphs, announced) = Default::default();
         Self {
             state,
             drafts,
@@ -48,6 +50,7 @@ impl<'a> Step<'a> {
             changed,
             metered_tools,
             metered_graphs,
+            announced,
         }
     }
 
@@ -171,8 +174,15 @@ impl<'a> Step<'a> {
             return;
         }
         assert!(before.may_become(next), "{instances:?}: {before} must not become {next}");
+        let has_failed = matches!(next, InstanceState::Failed | InstanceState::Expired);
+        let stage =
+            if has_failed && graph.shape.options(instances.node).optional { Stage::Tolerated } else { Stage::None };
+        if has_failed {
+            graph.note_failure(instances, next);
+        }
         graph.change_equal(instances, |instance| {
             instance.state = next;
+            index.waits.shift(instances, std::mem::replace(&mut instance.stage, stage), stage);
             if next != InstanceState::Waiting && instance.held_until.is_some() {
                 instance.history_mut().held_until = None;
             }

@@ -8,7 +8,7 @@ use antfarm_model::{EffectClass, GraphNo, Manifest, Name, ToolNo};
 use super::draft::{Content, Draft};
 use super::work::cost;
 use super::{Answer, Step};
-use crate::collections::SharedMap;
+use crate::collections::{Chunked, SharedMap};
 use crate::command::{Event, GraphSource, Refusal};
 use crate::levels::{Capability, Rule};
 use crate::machine::State;
@@ -105,6 +105,9 @@ impl Step<'_> {
             results: ResultIndex::default(),
             expanded: SharedMap::default(),
             gates,
+            children: Chunked::default(),
+            answers: SharedMap::default(),
+            cleaning_up: false,
             run: 1,
             item_keys: state.gives_item_keys(&shape),
             restored: None,
@@ -148,8 +151,16 @@ impl State {
     /// if one of its non-pure `for_each` tools is offered only by foragers too old for item keys. Foragers whose
     /// protocol level is not recorded yet are ignored.
     pub(crate) fn gives_item_keys(&self, shape: &Shape) -> bool {
-        let lists =
-            || shape.controls().iter().filter(|(node, _)| shape.expands(**node)).map(|(node, _)| shape.tool(*node));
+        let has_children = shape.all_options().values().any(|options| options.sub_graph().is_some());
+        let of_children = if has_children { shape.tools() } else { &[] };
+        let lists = || {
+            shape
+                .controls()
+                .keys()
+                .filter(|node| shape.expands(**node))
+                .map(|node| shape.tool(*node))
+                .chain(of_children)
+        };
         if !self.follows(Rule::ItemKeys) || lists().next().is_none() {
             return false;
         }

@@ -1,23 +1,33 @@
 //! The task that changes the state of all instances of one node, in batches of adjacent identical instances.
 
+use std::sync::Arc;
+
 use antfarm_model::{GraphNo, NodeNo};
 
 use super::Step;
 use super::work::cost;
 use crate::collections::CHUNK;
-use crate::state::{Change, Instance, InstanceState, Instances, Task};
+use crate::state::{Attempts, Change, Halt, Instance, InstanceState, Instances, Shape, Stage, Task};
 
 impl Step<'_> {
     pub(super) fn sweep(&mut self, graph: GraphNo, node: NodeNo, next: u32, change: Change) {
-        let count = self.state.graph(graph).map_or(0, |graph| graph.instance_count(node));
+        let Some(record) = self.state.graph(graph) else { return };
+        let (count, shape) = (record.instance_count(node), Arc::clone(&record.shape));
+        let options = shape.options(node);
+        if change == Change::Expire && options.optional && !record.is_reached(node) {
+            return; // its successors would overtake its dependencies, so it expires when it is resolved
+        }
+        let is_cleanup = change == Change::Halt && record.halt(node) == Some(Halt::Cleanup);
+        let target = if is_cleanup { InstanceState::Cancelled } else { change.target() };
+        let is_staged = change == Change::Ready && (options.action.is_some() || options.filters_items());
         if next >= count || (matches!(change, Change::Expire | Change::Ready) && !self.is_active(graph)) {
             return;
         }
         let mut rest = Instances { graph, node, start: next, len: count - next };
         self.charge(cost::TRANSITION);
-        if next == 0 && count > 1 && !change.propagates() {
+        if next == 0 && count > 1 && !change.propagates() && !is_staged {
             self.charge(count as usize / CHUNK);
-            if self.set_untouched(rest, change.target()) {
+            if self.set_untouched(rest, target) {
                 return;
             }
         }
@@ -26,15 +36,37 @@ impl Step<'_> {
         if rest.len > 0 {
             self.run_next(Task::Sweep { node, next: rest.start, change: change.clone() });
         }
+        if change == Change::Halt {
+            self.halt_started(&shape, &run);
+        }
         if self.instance(run.first()).is_some_and(|first| change.applies_to(first)) {
             match change {
-                Change::Ready | Change::Skip => self.set_equal(&run, change.target(), None, |_| {}),
+                Change::Ready if options.filters_items() => self.set_stage(&run, Stage::Evaluating),
+                Change::Ready => self.admit(&shape, &run),
+                Change::Skip => self.set_equal(&run, target, None, |_| {}),
                 Change::Fail(why) => self.fail_equal(&run, why),
                 Change::Expire => self.expire(&run),
                 Change::Halt => {
                     self.set_equal(&run, InstanceState::Waiting, None, |_| {});
-                    self.set_equal(&run, InstanceState::Skipped, None, |_| {});
+                    self.set_equal(&run, target, None, |_| {});
                 }
+            }
+        }
+    }
+
+    /// Halts the children of identical instances. In a child it also cancels their attempts, which would otherwise take
+    /// a search of the whole graph's attempts for each failed child.
+    fn halt_started(&mut self, shape: &Shape, run: &Instances) {
+        let Some(first) = self.instance(run.first()).filter(|first| !first.state.is_final()) else { return };
+        if first.stage == Stage::InChild {
+            for child in run.range().rev().filter_map(|index| shape.child_of(run.node, index)) {
+                self.run_next(Task::Halt { next: child.first().0 });
+            }
+        } else if shape.owner(run.node).is_some() {
+            for open in first.open.clone() {
+                Attempts { instances: *run, fence: open.fence }
+                    .iter()
+                    .for_each(|id| self.cancel_blocked(id, open.forager));
             }
         }
     }
@@ -82,6 +114,8 @@ impl Change {
 
     fn applies_to(&self, instance: &Instance) -> bool {
         match self {
+            _ if instance.stage == Stage::InChild => false, // only the end of its child ends it
+            Self::Ready if instance.stage != Stage::None => false,
             Self::Ready | Self::Fail(_) => instance.state == InstanceState::Waiting && instance.held_until.is_none(),
             Self::Skip => instance.state == InstanceState::Waiting,
             Self::Halt => matches!(instance.state, InstanceState::Waiting | InstanceState::Ready),

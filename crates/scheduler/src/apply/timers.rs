@@ -27,6 +27,7 @@ impl Step<'_> {
             Timer::Deadline(graph) | Timer::NotBefore(graph) => self.fire_schedule(graph),
             Timer::Backoff(id) if self.is_active(id.graph) => self.end_backoff(id),
             Timer::Backoff(_) => {}
+            Timer::Child(graph, child) => self.wake_child(graph, child),
             Timer::Timeout(id) => {
                 if let Some(forager) = self.state.holder(&id) {
                     self.cancel_attempt(id, forager, CancelReason::Timeout);

@@ -3,7 +3,7 @@
 use antfarm_model::{GraphNo, Name};
 
 use super::{Answer, Step};
-use crate::command::{AccessEvent, Command, Event, FilesCommand, RestoreCommand, ScheduleCommand};
+use crate::command::{AccessEvent, Command, Event, FilesCommand, FlowCommand, RestoreCommand, ScheduleCommand};
 use crate::state::{InstanceId, ScheduleEvent, TokenChange, VerdictKind};
 
 impl Step<'_> {
@@ -38,6 +38,16 @@ impl Step<'_> {
                 _ => None,
             }),
             Command::CancelGraph { graph } => of_graph("graph_cancelled", *graph),
+            Command::Flow(command) => match &**command {
+                FlowCommand::Cancel { graph, .. } => of_graph("graph_cancelled", *graph),
+                FlowCommand::Answer { instance, value: Some(_), .. } => {
+                    Some(("node_approved", self.instance_path(*instance)?))
+                }
+                FlowCommand::Answer { instance, value: None, .. } => {
+                    Some(("node_rejected", self.instance_path(*instance)?))
+                }
+                FlowCommand::Verdict { .. } | FlowCommand::StartChild { .. } => None,
+            },
             Command::PauseGraph { graph } => of_graph("graph_paused", *graph),
             Command::ResumeGraph { graph } | Command::Restore(RestoreCommand::Resume { graph, .. }) => {
                 of_graph("graph_resumed", *graph)
@@ -71,9 +81,7 @@ impl Step<'_> {
     }
 
     fn instance_path(&self, InstanceId { graph, node, index }: InstanceId) -> Option<String> {
-        let record = self.state.graph(graph)?;
-        let index = record.array_len(node).map(|_| format!("[{index}]")).unwrap_or_default();
-        Some(format!("{}/{}{index}", self.graph_id(graph)?, record.shape().node(node)?.id))
+        Some(format!("{}/{}", self.graph_id(graph)?, self.state.graph(graph)?.instance_name(node, index)))
     }
 }
 

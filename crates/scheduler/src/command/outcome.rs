@@ -287,6 +287,30 @@ pub enum Refusal {
     /// The node has inputs or outputs, and the forager has not found the cluster's marker in its store.
     #[error("the forager does not have the cluster's store")]
     NoStoreThere,
+    /// The node has no `approval`.
+    #[error("the node has no approval; to resolve needs_decision, use `antfarm node decide`")]
+    NotAnApproval,
+    /// The approval names its tokens, and the request has none of them.
+    #[error("only these tokens may answer this approval: {}", abbreviated_list(.0, .0.len()))]
+    NotAnApprover(Vec<Name>),
+    /// The approval has a different answer.
+    #[error("{by} {} this node at {at}: nothing was changed", if *.approved { "approved" } else { "rejected" })]
+    AlreadyAnswered {
+        /// The author of the earlier answer.
+        by: Arc<str>,
+        /// Whether that was an approval.
+        approved: bool,
+        /// The time of the earlier answer.
+        at: WallTime,
+    },
+    /// The approval has expired, was skipped or cancelled, or the answer is for another run.
+    #[error(
+        "the approval no longer takes this answer: it has ended or was retried; `antfarm node explain` shows which"
+    )]
+    ApprovalClosed,
+    /// An approval with `for_each` cannot be answered before it has items.
+    #[error("this approval has no items yet: answer each item once its for_each list is known")]
+    ApprovalWithoutItems,
 }
 
 fn abbreviated_list(first: &[Name], count: usize) -> String {

@@ -137,6 +137,7 @@ impl InFlight {
                 | Command::Request(_)
                 | Command::Restore(_)
                 | Command::Files(_)
+                | Command::Flow(_)
                 | Command::Configure(_)
                 | Command::Started { .. }
                 | Command::Reject { .. }

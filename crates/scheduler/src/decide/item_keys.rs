@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use antfarm_model::{GraphNo, NodeNo, Results, item_digest};
 
 use crate::machine::State;
-use crate::state::{GraphRecord, Template};
+use crate::state::{Child, GraphRecord, Template};
 
 /// The maximum bytes of items to read between two calls of [`ItemKeys::renew_budget`].
 const BUDGET_BYTES: usize = 1 << 20;
@@ -35,13 +35,22 @@ struct List {
 
 impl ItemKeys {
     /// The key of an instance of a node that [has item keys](GraphRecord::has_item_keys):
-    /// `graph@number/node/digest-occurrence`.
+    /// `graph@number/node/digest-occurrence`. In a child, the node and the item or index of each parent come first.
     ///
     /// Returns `None` if the budget ends before the item is reached. Every call reads at least one more item.
     pub fn key(&mut self, graph: &GraphRecord, node: NodeNo, index: u32) -> Option<String> {
         let shape = graph.shape();
-        let template =
-            Template { record: graph, node, spec: shape.node(node)?, control: shape.control(node)?, results: graph };
+        let start = match shape.owner(node).map(Child::parent) {
+            Some((parent, index)) => self.key(graph, parent, index)?,
+            None => format!("{}@{}", shape.graph().id, graph.no),
+        };
+        let end =
+            if graph.expanded.contains_key(&node) { self.item_key(graph, node, index)? } else { index.to_string() };
+        Some(format!("{start}/{}/{end}", shape.local_name(node)))
+    }
+
+    fn item_key(&mut self, graph: &GraphRecord, node: NodeNo, index: u32) -> Option<String> {
+        let template = Template::new(graph, node, graph)?;
         let list = self.lists.entry((graph.no, node)).or_default();
         if list.run != graph.run {
             *list = List { run: graph.run, ..List::default() };
@@ -60,7 +69,7 @@ impl ItemKeys {
         }
         let (digest, occurrence) = list.items.get(index as usize)?;
         let digest = u128::from_be_bytes(*digest);
-        Some(format!("{}@{}/{}/{digest:032x}-{occurrence}", shape.graph().id, graph.no, template.spec.id))
+        Some(format!("{digest:032x}-{occurrence}"))
     }
 
     /// Resets the read budget, so that `key` can read more items.

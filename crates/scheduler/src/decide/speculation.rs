@@ -161,7 +161,7 @@ impl Speculation<'_> {
         let too_late = spec.deadline.is_some_and(|deadline| deadline <= now.wall);
         let (class, subqueue) = (shape.tool(node).class, SubqueueId::of(shape, graph, node));
         let is_limited = subqueue.capped.is_some() || state.core.limiter(subqueue.tool).is_some();
-        if too_early || too_late || is_limited || shape.control(node).is_some() || self.others_wait(class, &subqueue) {
+        if too_early || too_late || is_limited || !shape.is_unconditional(node) || self.others_wait(class, &subqueue) {
             return;
         }
         for instance in (Instances { graph, node, start: 0, len: spec.instances() }).iter() {

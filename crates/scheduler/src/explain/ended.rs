@@ -4,7 +4,7 @@ use antfarm_model::{NodeNo, OnDeadline, When};
 
 use super::View;
 use super::reason::{Cause, Reason};
-use crate::state::{GraphPhase, GraphState, InstanceId, InstanceState, VerdictKind};
+use crate::state::{GraphPhase, GraphState, Halt, InstanceId, InstanceState, Stage, VerdictKind};
 
 /// Maximum length of a chain of skipped nodes that is followed back to its cause.
 const MAX_STEPS: usize = 1_000;
@@ -20,11 +20,12 @@ impl View<'_> {
         }
     }
 
-    /// Why the whole graph ended.
+    /// Why the whole graph ended, or the child that the instance belongs to.
     pub(super) fn end_of_graph(&self) -> Cause {
-        match (self.graph.phase, self.graph.stopped_by) {
-            (GraphPhase::Stopped(GraphState::Cancelled), _) => Cause::GraphCancelled,
-            (_, Some(id)) => self.node(id, true),
+        let of_graph = self.graph.stopped_by.map(|id| Halt::Failure((id.node, id.index)));
+        match (self.graph.phase, self.graph.halt(self.id.node).or(of_graph)) {
+            (GraphPhase::Stopped(GraphState::Cancelled), _) | (_, Some(Halt::Cleanup)) => Cause::GraphCancelled,
+            (_, Some(Halt::Failure((node, index)))) => self.node(InstanceId { node, index, ..self.id }, true),
             (_, None) => Cause::Unknown,
         }
     }
@@ -34,17 +35,23 @@ impl View<'_> {
         if self.instance.state != InstanceState::Skipped {
             return self.end_of_graph(); // the graph ended before this node could start
         }
-        let mut node = self.id.node;
+        let InstanceId { mut node, mut index, .. } = self.id;
         for _ in 0..MAX_STEPS {
             let shape = self.graph.shape();
+            if let Some(cause) = self.declined(node, index) {
+                return cause;
+            }
+            let gate = self.graph.gates.get(node.0 as usize).filter(|_| shape.options(node).none_failed);
+            if let Some(&(node, index)) = gate.and_then(|gate| gate.failures.first()) {
+                return self.node(InstanceId { node, index, ..self.id }, false);
+            }
             if shape.when(node) == When::Failure {
                 return Cause::NoFailure(shape.node(node).map(|spec| spec.id.to_owned()).unwrap_or_default());
             }
             match self.without_result(node) {
-                Some((before, InstanceState::Skipped)) => node = before.node,
+                Some((before, InstanceState::Skipped)) => (node, index) = (before.node, before.index),
                 Some((id, _)) => return self.node(id, false),
-                None if self.graph.stopped_by.is_some() => return self.end_of_graph(),
-                None => break,
+                None => return self.end_of_graph(),
             }
         }
         Cause::Unknown
@@ -53,13 +60,16 @@ impl View<'_> {
     /// The node's first dependency that failed or expired, or else the first that was skipped.
     fn without_result(&self, node: NodeNo) -> Option<(InstanceId, InstanceState)> {
         let shape = self.graph.shape();
-        let continues = shape.graph().on_deadline == OnDeadline::Continue;
+        let continues = shape.policies(node).1 == OnDeadline::Continue;
         let mut skipped = None;
         for (of, needs_result) in shape.node(node)?.dependencies() {
             let count = self.graph.instance_count(of.node);
+            let is_filter = of.index.is_none() && !self.graph.is_declined(of.node);
             for index in of.index.map_or(0..count, |index| index..index + 1) {
                 let id = InstanceId { graph: self.id.graph, node: of.node, index };
-                match self.graph.instance(of.node, index)?.state {
+                let instance = self.graph.instance(of.node, index)?;
+                match instance.state {
+                    _ if instance.is_done() || (is_filter && instance.stage == Stage::Filtered) => {}
                     InstanceState::Expired if continues && !needs_result => {}
                     ended @ (InstanceState::Failed | InstanceState::Expired) => return Some((id, ended)),
                     InstanceState::Skipped => {

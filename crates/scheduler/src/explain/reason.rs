@@ -248,6 +248,8 @@ pub enum Reason {
         /// The tool's effect class, which determines what happens if the forager is lost.
         effects: EffectClass,
     },
+    /// A condition, a sub-graph, an approval or `optional` decides the state.
+    Flow(super::FlowReason),
 }
 
 /// Why an instance was cancelled or skipped.
@@ -268,6 +270,15 @@ pub enum Cause {
     Unknown,
     /// The node with this name has `when: failure`, and no upstream node failed.
     NoFailure(String),
+    /// The `if` of this instance is false.
+    ConditionFalse {
+        /// The instance's display name.
+        name: String,
+        /// The expression.
+        condition: String,
+        /// The values that it read, each with its path.
+        values: Vec<(String, String)>,
+    },
 }
 
 /// Why a forager cannot accept an instance.
@@ -351,6 +362,7 @@ impl Reason {
             Self::Expired { .. } => "expired",
             Self::Cancelled(_) => "cancelled",
             Self::Skipped(_) => "skipped",
+            Self::Flow(reason) => reason.code(),
         }
     }
 
@@ -392,6 +404,7 @@ impl Reason {
             | Self::Failed { .. }
             | Self::Expired { .. }
             | Self::Cancelled(_)
+            | Self::Flow(_)
             | Self::Skipped(_) => Vec::new(),
         }
     }

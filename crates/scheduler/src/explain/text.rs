@@ -112,6 +112,7 @@ impl fmt::Display for Reason {
                 write!(f, "its deadline{deadline} passed before {before}")
             }
             Self::Cancelled(cause) | Self::Skipped(cause) => cause.fmt(f),
+            Self::Flow(reason) => reason.fmt(f),
         }
     }
 }
@@ -148,7 +149,11 @@ impl Explanation {
         Some(match &self.reason {
             Reason::WaitsFor { .. } => "it becomes ready when its dependencies have succeeded".into(),
             Reason::WaitsForEnd { when, .. } => {
-                let condition = if *when == When::Failure { ", if one of them failed" } else { "" };
+                let condition = match when {
+                    When::Success => ", if none of them failed",
+                    When::Failure => ", if one of them failed",
+                    When::Always => "",
+                };
                 format!("it becomes ready when all nodes upstream of it have ended{condition}")
             }
             Reason::NotBefore(_) => "it becomes ready at that time".into(),
@@ -199,7 +204,10 @@ impl Explanation {
             Reason::ForagerSilent { lease_left, effects, .. } => silent(*effects, *lease_left),
             Reason::UploaderSilent { lease_left, effects, .. } => awaits_lease(*effects, *lease_left),
             Reason::NeedsDecision { fence, proven, .. } => decide_command(&self.path, *fence, *proven),
-            Reason::Succeeded { .. } | Reason::Skipped(Cause::NoFailure(_)) => return None,
+            Reason::Succeeded { .. } | Reason::Skipped(Cause::NoFailure(_) | Cause::ConditionFalse { .. }) => {
+                return None;
+            }
+            Reason::Flow(reason) => return reason.change(&self.path),
             Reason::Failed { .. } | Reason::Expired { .. } | Reason::Cancelled(_) | Reason::Skipped(_) => {
                 format!("`antfarm graph retry {graph}` runs it again and keeps what succeeded")
             }
@@ -254,6 +262,11 @@ const fn cancelled(why: CancelReason) -> &'static str {
 impl fmt::Display for Cause {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
+            Self::ConditionFalse { name, condition, values } => {
+                write!(f, "the condition of {name} is false: {condition}")?;
+                let values: Vec<String> = values.iter().map(|(path, value)| format!("{path} is {value}")).collect();
+                if values.is_empty() { Ok(()) } else { write!(f, " ({})", values.join(", ")) }
+            }
             Self::GraphCancelled => f.write_str("its graph was cancelled"),
             Self::Node { name, state, ended_graph } => {
                 let what = match state {

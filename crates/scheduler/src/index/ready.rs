@@ -21,7 +21,7 @@ use moves::Move;
 pub(super) const NEVER: WallTime = WallTime(u64::MAX);
 
 /// Ranges of consecutive instance indices: `(node, start) → length`.
-type Ranges = BTreeMap<(NodeNo, u32), u32>;
+pub(super) type Ranges = BTreeMap<(NodeNo, u32), u32>;
 pub(super) type BucketKey = (usize, SubqueueId, WallTime);
 
 #[derive(Debug, Clone, Default, PartialEq)]
@@ -275,7 +275,7 @@ impl ReadyQueues {
 }
 
 /// Inserts a range and merges it with adjacent ranges, so that equal sets of instances give equal buckets.
-fn insert_range(bucket: &mut Ranges, (node, mut start): (NodeNo, u32), mut len: u32) {
+pub(super) fn insert_range(bucket: &mut Ranges, (node, mut start): (NodeNo, u32), mut len: u32) {
     if let Some(after) = bucket.remove(&(node, start + len)) {
         len += after;
     }
@@ -290,7 +290,7 @@ fn insert_range(bucket: &mut Ranges, (node, mut start): (NodeNo, u32), mut len: 
 }
 
 /// Removes instances from the range that contains them. Returns `false` if no range does.
-fn take_range(bucket: &mut Ranges, instances: &Instances) -> bool {
+pub(super) fn take_range(bucket: &mut Ranges, instances: &Instances) -> bool {
     let Range { start: from, end: to } = instances.range();
     // Fast path: assignments usually take the whole first range.
     if let Some(first) = bucket.first_entry()

@@ -33,6 +33,8 @@ pub(crate) enum Timer {
     Tombstone(Name),
     /// The end of the time for which a bundle is kept without users. Boxed, so that other timers stay small.
     Bundle(Box<ContentDigest>),
+    /// A child's next deadline or `not_before` time.
+    Child(GraphNo, u32),
 }
 
 #[derive(Debug, Default, PartialEq)]
@@ -51,6 +53,28 @@ impl Timers {
 
     pub(crate) fn cancel_schedule(&mut self, graph: &GraphRecord) {
         if let Some(timer) = next_scheduled(graph) {
+            self.wall.remove(&timer);
+        }
+    }
+
+    /// Replaces the next time of an active graph's child, together with its timer.
+    pub(crate) fn set_child(&mut self, graph: &mut GraphRecord, child: u32, next_time: Option<WallTime>) {
+        let Some(progress) = graph.children.get_mut(child as usize) else { return };
+        if let Some(before) = std::mem::replace(&mut progress.next_time, next_time) {
+            self.wall.remove(&(before, Timer::Child(graph.no, child)));
+        }
+        self.wall.extend(next_time.map(|at| (at, Timer::Child(graph.no, child))));
+    }
+
+    /// Makes the unfinished children of an active graph check their times again. O(children).
+    pub(crate) fn wake_children(&mut self, graph: &mut GraphRecord) {
+        for (child, _) in (0..).zip(graph.children.clone().iter()).filter(|(_, progress)| progress.pending > 0) {
+            self.set_child(graph, child, Some(WallTime(0)));
+        }
+    }
+
+    pub(crate) fn cancel_children(&mut self, graph: &GraphRecord) {
+        for timer in of_children(graph) {
             self.wall.remove(&timer);
         }
     }
@@ -114,6 +138,7 @@ impl Timers {
             return;
         }
         self.set_schedule(graph);
+        self.wall.extend(of_children(graph));
         for (id, instance) in graph.each_instance() {
             if let (InstanceState::Waiting, Some(until)) = (instance.state, instance.held_until) {
                 self.at_elapsed(until, Timer::Backoff(id));
@@ -141,6 +166,10 @@ impl Timers {
             }
         }
     }
+}
+
+fn of_children(graph: &GraphRecord) -> impl Iterator<Item = (WallTime, Timer)> {
+    (0..).zip(graph.children.iter()).filter_map(|(child, it)| Some((it.next_time?, Timer::Child(graph.no, child))))
 }
 
 fn next_scheduled(graph: &GraphRecord) -> Option<(WallTime, Timer)> {

@@ -9,7 +9,7 @@ use super::State;
 use crate::collections::Garbage;
 use crate::index::{Index, Shares, Timers};
 use crate::state::{
-    AttemptId, Core, Counts, GraphPhase, GraphRecord, Instance, InstanceId, InstanceState, ResultIndex,
+    AttemptId, Core, Counts, GraphPhase, GraphRecord, Instance, InstanceId, InstanceState, ResultIndex, Stage,
 };
 
 /// A state with fewer instances and attempts than this is checked in full after every apply.
@@ -35,6 +35,7 @@ impl State {
             progress_matches_instances(graph);
             gates_wait_for_everything_before(graph);
             results_are_indexed(graph);
+            children_end_before_their_parents(graph);
             finished_graphs_are_finished(graph);
         }
         attempts_are_known_on_both_sides(core, &at_instances);
@@ -77,6 +78,7 @@ impl State {
             finished,
             ready,
             timers,
+            waits,
             free,
             auto_prefetching,
             throttle,
@@ -95,6 +97,7 @@ impl State {
         ready.advance(usize::MAX, &mut Garbage::default());
         ready.reorder(throttle);
         assert_eq!(ready, derived.ready, "the ready queues are derived");
+        assert_eq!(*waits, derived.waits, "what waits for the leader or an answer is derived");
         assert_eq!(*throttle, derived.throttle, "what is at a limit is derived");
         assert!(
             self.index.ready.is_moving()
@@ -171,7 +174,8 @@ fn progress_matches_instances(graph: &GraphRecord) {
 /// Checks that each gate's `pending` count is never too low. The count may still include dependencies whose gates have
 /// opened.
 fn gates_wait_for_everything_before(graph: &GraphRecord) {
-    for ((node, spec), gate) in graph.shape.nodes().zip(graph.gates.iter()) {
+    for (node, spec) in graph.shape.nodes() {
+        let Some(gate) = graph.gates.get(node.0 as usize) else { return };
         let has_ended = |id: &InstanceId| graph.instance(node, id.index).is_some_and(Instance::has_ended);
         let running = graph.all_of(node).iter().filter(|id| !has_ended(id)).count();
         let is_closed = |of: &Dependency| graph.gates.get(of.node.0 as usize).is_some_and(|gate| gate.pending > 0);
@@ -179,6 +183,22 @@ fn gates_wait_for_everything_before(graph: &GraphRecord) {
         let least = running + dependencies.keys().filter(|of| is_closed(of)).count();
         let range = least..=running + dependencies.len();
         assert!(range.contains(&(gate.pending as usize)), "graph {}, node {node}: {gate:?}, not {range:?}", graph.no);
+    }
+}
+
+fn children_end_before_their_parents(graph: &GraphRecord) {
+    for child in graph.shape.children() {
+        let ((node, index), pending) = (child.parent(), graph.child_progress(child).pending);
+        let parent = graph.instance(node, index).expect("a child has its parent");
+        let is_closed = |node: &NodeNo| graph.gates.get(node.0 as usize).is_some_and(|gate| gate.pending > 0);
+        assert!(pending as usize >= child.nodes().filter(is_closed).count(), "graph {}: child {}", graph.no, child.no);
+        let has_ended = parent.state.is_final() && pending == 0;
+        assert!(
+            has_ended || parent.stage == Stage::InChild,
+            "graph {}: child {} outlives its parent",
+            graph.no,
+            child.no
+        );
     }
 }
 

@@ -53,8 +53,11 @@ impl State {
         if !self.precedes_restore(attempt.fence) {
             return Some(false);
         }
-        let (shape, node) = (self.graph(attempt.instance.graph)?.shape(), attempt.instance.node);
-        shape.node(node).map(|_| shape.is_irrevocable(node))
+        let (graph, node) = (self.graph(attempt.instance.graph)?, attempt.instance.node);
+        // The previous cluster may have given the number of a child's node to another one.
+        let is_known =
+            graph.shape.node(node).is_some() && (graph.shape.owner(node).is_none() || graph.had_same_item(attempt));
+        is_known.then(|| graph.shape.is_irrevocable(node))
     }
 
     /// Whether a late result of a closed attempt would be accepted, because the instance still needs a decision about

@@ -1,10 +1,11 @@
 //! Builds an instance's arguments from the results of its dependencies, its `for_each` item and upstream failures.
 
 use std::fmt::Write as _;
+use std::sync::LazyLock;
 
 use antfarm_model::pointer::{self, PointerIndex};
 use antfarm_model::{
-    Control, ForEach, NodeNo, Placeholder, Reference, Referent, RenderError, Results, Variable, When, document, render,
+    Args, Control, ForEach, NodeNo, Placeholder, Reference, Referent, RenderError, Results, Variable, document, render,
 };
 
 use super::graph::GraphRecord;
@@ -21,10 +22,16 @@ impl GraphRecord {
     /// A result is missing, a pointer matches nothing, or the arguments exceed `max_bytes`.
     pub fn arguments_within(&self, node: NodeNo, index: Option<u32>, max_bytes: usize) -> Result<String, RenderError> {
         let Some(spec) = self.shape.node(node) else { return Ok("null".into()) };
-        match self.shape.control(node) {
+        match Template::new(self, node, self) {
             None => render(spec.json(), spec.references(), self, max_bytes),
-            Some(control) => Template { record: self, node, spec, control, results: self }.render(index, max_bytes),
+            Some(template) => template.render(index, max_bytes),
         }
+    }
+
+    /// The `for_each` item of an instance, as JSON.
+    #[doc(hidden)]
+    pub fn item(&self, node: NodeNo, index: u32) -> Option<&str> {
+        Template::new(self, node, self)?.item(index)
     }
 
     /// Whether the instances of a node differ in their arguments.
@@ -51,7 +58,7 @@ impl GraphRecord {
     }
 }
 
-/// The argument template of a node that uses `for_each`, `when` or relative times.
+/// The argument template of a node that uses `for_each`, `when` or relative times, or that may lack a result.
 pub(crate) struct Template<'a, R> {
     pub(crate) record: &'a GraphRecord,
     pub(crate) node: NodeNo,
@@ -61,6 +68,14 @@ pub(crate) struct Template<'a, R> {
 }
 
 impl<'a, R: Results> Template<'a, R> {
+    /// The node's template; `None` if its arguments only need their references replaced.
+    pub(crate) fn new(record: &'a GraphRecord, node: NodeNo, results: &'a R) -> Option<Self> {
+        static NONE: LazyLock<Control> = LazyLock::new(Control::default);
+        let shape = record.shape();
+        let control = shape.control(node).or_else(|| shape.is_lenient(node).then(|| &*NONE))?;
+        Some(Self { record, node, spec: shape.node(node)?, control, results })
+    }
+
     pub(crate) fn render(&self, index: Option<u32>, limit: usize) -> Result<String, RenderError> {
         let placeholders = &self.control.placeholders;
         let has_failures = placeholders.iter().any(|one| one.variable == Variable::Failures);
@@ -131,12 +146,18 @@ impl<'a, R: Results> Template<'a, R> {
     }
 
     fn is_optional(&self) -> bool {
-        self.control.when != When::Success
+        self.record.shape.is_lenient(self.node)
     }
 
     fn lacks_result(&self, reference: &Reference) -> bool {
         matches!(reference.resolve(0, self.results), Err(RenderError::MissingResult { .. }))
     }
+}
+
+/// Renders a value in which a missing result, and every part of one, is `null`.
+pub(crate) fn render_leniently(value: &Args, results: &impl Results, limit: usize) -> Result<String, RenderError> {
+    let exists = |one: &&Reference| !matches!(one.resolve(0, results), Err(RenderError::MissingResult { .. }));
+    render(&value.json, value.references.iter().filter(exists).cloned(), &OrNull { results, enabled: true }, limit)
 }
 
 /// A view of results that returns `null` for a missing result, if `enabled`.

@@ -1,6 +1,6 @@
-//! Tracks when all upstream nodes of a node have ended, for `when: failure` and `when: always`.
+//! Tracks when all upstream nodes of a node have ended, for `when` and for the end of a child.
 //!
-//! In a graph with such a node, every node has a gate. A gate opens when the node's instances are final and have no
+//! In a graph with `when`, `if` or `graph`, every node has a gate. A gate opens when the node's instances are final and have no
 //! open attempt, and the gates of all its dependencies are open. An opening gate passes its list of failures to its
 //! successors.
 
@@ -17,6 +17,7 @@ pub(crate) struct Gate {
     pub(crate) pending: u32,
     /// The first instances that failed or expired, in this node or upstream of it.
     pub(crate) failures: Vec<(NodeNo, u32)>,
+    pub(crate) condition: super::ConditionState,
 }
 
 impl Gate {
@@ -25,9 +26,11 @@ impl Gate {
 
     /// The gates of a new graph; none unless it has a conditional node.
     pub(crate) fn all(shape: &Shape) -> Chunked<Self> {
-        let closed =
-            |node| Self { pending: shape.instances(node) + shape.dependency_count(node), failures: Vec::new() };
-        shape.nodes().take_while(|_| shape.has_conditions()).map(|(node, _)| closed(node)).collect()
+        shape.nodes().take_while(|_| shape.has_conditions()).map(|(node, _)| Self::closed(shape, node)).collect()
+    }
+
+    pub(crate) fn closed(shape: &Shape, node: NodeNo) -> Self {
+        Self { pending: shape.instances(node) + shape.dependency_count(node), ..Self::default() }
     }
 
     /// Adds failures and subtracts `number` from `pending`. Returns whether that opened the gate.

@@ -9,6 +9,7 @@ use antfarm_planted::{Bug, planted};
 use serde::{Deserialize, Serialize};
 
 use super::backlog::Checkpoint;
+use super::flow::{ApprovalAnswer, ChildProgress};
 use super::gate::Gate;
 use super::ids::{InstanceId, Instances};
 use super::instance::{Instance, InstanceState};
@@ -133,6 +134,10 @@ pub struct GraphRecord {
     /// entry in `instances`.
     pub(crate) expanded: SharedMap<NodeNo, Chunked<Instance>>,
     pub(crate) gates: Chunked<Gate>,
+    /// The progress of each child, by its number.
+    pub(crate) children: Chunked<ChildProgress>,
+    pub(crate) answers: SharedMap<(NodeNo, u32), Arc<ApprovalAnswer>>,
+    pub(crate) cleaning_up: bool,
     /// The current run number. It starts at 1, and each retry of the graph increments it.
     pub(crate) run: u32,
     /// Whether idempotency keys derive from `for_each` items, as decided at submission: see [`Self::has_item_keys`].
@@ -213,6 +218,13 @@ impl GraphRecord {
         self.expanded_len(node).or_else(|| self.shape.node(node)?.array)
     }
 
+    /// An instance's name within its graph, such as `fetch` or `shard[2]`.
+    #[doc(hidden)]
+    pub fn instance_name(&self, node: NodeNo, index: u32) -> String {
+        let name = self.shape.node(node).map_or("", |node| node.id);
+        if self.array_len(node).is_some() { format!("{name}[{index}]") } else { name.to_owned() }
+    }
+
     fn expanded_len(&self, node: NodeNo) -> Option<u32> {
         self.expanded.get(&node).and_then(|instances| u32::try_from(instances.len()).ok())
     }
@@ -220,11 +232,6 @@ impl GraphRecord {
     /// The current run number. It starts at 1, and each retry of the graph increments it.
     pub fn run(&self) -> u32 {
         self.run
-    }
-
-    /// Whether a failure or a cancellation keeps the node from starting.
-    pub(crate) fn forbids_start(&self, node: NodeNo) -> bool {
-        matches!(self.phase, GraphPhase::Stopped(_)) || (self.stopped_by.is_some() && !self.shape.is_handler(node))
     }
 
     /// All instances of a node.
@@ -315,10 +322,11 @@ impl GraphRecord {
 
     /// Whether the idempotency keys of a node's instances derive from their items rather than their indexes. They do if
     /// the list came from a result and item keys were enabled when the graph was submitted. A literal list never
-    /// changes, so its indexes identify its items.
+    /// changes, so its indexes identify its items. The nodes of a child also have the items of its parents.
     #[doc(hidden)]
     pub fn has_item_keys(&self, node: NodeNo) -> bool {
-        self.item_keys && self.expanded.get(&node).is_some() && !planted(Bug::KeyFollowsIndex)
+        let mut lists = self.shape.owners(node).map(|child| child.origin.node).chain([node]);
+        self.item_keys && lists.any(|list| self.expanded.contains_key(&list)) && !planted(Bug::KeyFollowsIndex)
     }
 
     /// Whether the node needs a forager that supports item keys. A pure tool does not, because it has no effect to

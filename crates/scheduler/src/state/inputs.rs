@@ -52,17 +52,28 @@ impl GraphRecord {
         self.array_len(node).is_none() && self.shape.control(node).is_some_and(|control| control.for_each.is_some())
     }
 
+    /// The succeeded instance that holds the files of an instance: itself, or the one that its child's `result` names.
+    #[doc(hidden)]
+    pub fn producer(&self, node: NodeNo, index: u32) -> Option<&super::Instance> {
+        let instance = self.instance(node, index).filter(|instance| instance.state == InstanceState::Succeeded)?;
+        let Some(child) = self.shape.child_of(node, index) else {
+            return (!self.lacks_items(node)).then_some(instance);
+        };
+        let of = child.result.as_ref()?.references.first()?.of;
+        self.producer(of.node, of.index.unwrap_or(0))
+    }
+
     fn placed(&self, Input { of, path, place }: &Input, index: u32) -> Option<PlacedInput> {
-        if self.lacks_items(of.node) {
-            return None;
-        }
-        let instance = self.instance(of.node, index).filter(|instance| instance.state == InstanceState::Succeeded)?;
+        let instance = self.producer(of.node, index)?;
         let (name, is_array) = (self.shape.node(of.node)?.id, self.array_len(of.node).is_some());
         let producer = if is_array { format!("{name}[{index}]") } else { name.to_owned() };
         let mut placed =
             PlacedInput { producer, outputs: instance.outputs().copied(), path: path.clone(), place: place.clone() };
         if is_array && (of.index.is_none() || place.is_none()) {
-            let (above, below) = (place.as_ref().map_or(name, FilePath::as_str), path.as_ref().map(FilePath::as_str));
+            let (above, below) = (
+                place.as_ref().map_or(self.shape.local_name(of.node), FilePath::as_str),
+                path.as_ref().map(FilePath::as_str),
+            );
             placed.place = FilePath::new(&format!("{above}/{index}/{}", below.unwrap_or_default())).ok();
             // A sound graph has valid places. Otherwise the attempt must fail instead of getting files elsewhere.
             placed.outputs = placed.outputs.filter(|_| placed.place.is_some());

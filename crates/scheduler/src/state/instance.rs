@@ -213,6 +213,8 @@ pub struct Instance {
     /// several may have succeeded and only the first result is kept.
     #[serde(default)]
     pub(crate) masked: bool,
+    #[serde(skip)]
+    pub(crate) stage: super::Stage,
 }
 
 /// The allocated part of an instance.
@@ -269,7 +271,7 @@ impl Deref for Instance {
 impl Instance {
     /// An instance in `state` without a history.
     pub(crate) const fn new(state: InstanceState) -> Self {
-        Self { state, history: None, masked: false }
+        Self { state, history: None, masked: false, stage: super::Stage::None }
     }
 
     /// Maximum number of closed attempts that are kept individually.

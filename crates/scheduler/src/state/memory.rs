@@ -47,6 +47,11 @@ fn of_forager(forager: &ForagerRecord) -> usize {
         + of_entries::<(AttemptId, Attempt)>(forager.open_count() as usize)
 }
 
+fn of_answer(answer: &super::ApprovalAnswer) -> usize {
+    let texts = answer.value.iter().chain([&answer.by, &answer.why]);
+    allocated(COUNTERS + size_of_val(answer)) + texts.map(|text| of_text(text)).sum::<usize>()
+}
+
 impl GraphRecord {
     /// Memory use in bytes. O(chunks), plus the changes since the last call.
     fn bytes(&self) -> usize {
@@ -54,6 +59,9 @@ impl GraphRecord {
         let instances = all.map(|instances| instances.bytes(Instance::histories_bytes)).sum::<usize>()
             + self.expanded.bytes()
             + self.large_arguments.bytes()
+            + self.children.bytes(|_| 0)
+            + self.answers.bytes()
+            + self.answers.iter().map(|(_, answer)| of_answer(answer)).sum::<usize>()
             + self.gates.bytes(Gate::heap_bytes)
             + self.restored.as_ref().map_or(0, |restored| restored.bytes())
             + self.results.bytes();

@@ -11,6 +11,7 @@ use antfarm_model::pointer::PointerIndex;
 use super::graph::GraphRecord;
 use super::instance::Instance;
 use super::shape::Shape;
+use super::{Counts, InstanceState};
 use crate::collections::{COUNTERS, SharedMap, allocated};
 
 #[derive(Debug, Clone, Default)]
@@ -25,6 +26,28 @@ pub(crate) struct ResultIndex {
     pointer_bytes: usize,
     /// The number of results that were changed by masking a secret.
     pub(crate) masked: usize,
+    pub(crate) failures: Excused,
+}
+
+/// Counts the instances that failed or expired but do not decide the graph's state: those of optional nodes, and those
+/// in children, whose parents fail in their place.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub(crate) struct Excused {
+    pub(crate) counts: Counts,
+    pub(crate) tolerated: u32,
+}
+
+impl Excused {
+    pub(crate) fn add(&mut self, shape: &Shape, node: NodeNo, state: InstanceState, number: u32) {
+        if matches!(state, InstanceState::Failed | InstanceState::Expired) && Self::covers(shape, node) {
+            self.counts.add(state, number);
+            self.tolerated += if shape.options(node).optional { number } else { 0 };
+        }
+    }
+
+    fn covers(shape: &Shape, node: NodeNo) -> bool {
+        shape.options(node).optional || shape.owner(node).is_some()
+    }
 }
 
 impl ResultIndex {
@@ -36,6 +59,15 @@ impl ResultIndex {
                 if let Some(result) = graph.instance(node, at).and_then(Instance::result) {
                     index.add(shape, node, at..at + 1, result);
                 }
+            }
+        }
+        for (node, _) in shape
+            .nodes()
+            .take_while(|_| !shape.all_options().is_empty())
+            .filter(|(node, _)| Excused::covers(shape, *node))
+        {
+            for instance in (0..graph.instance_count(node)).filter_map(|at| graph.instance(node, at)) {
+                index.failures.add(shape, node, instance.state, 1);
             }
         }
         let expanded = graph.expanded.iter().flat_map(|(_, instances)| instances.iter());
@@ -83,6 +115,9 @@ impl ResultIndex {
 /// Ignores `last` and `pointer_bytes`, which depend on the order in which the results arrived.
 impl PartialEq for ResultIndex {
     fn eq(&self, other: &Self) -> bool {
-        self.pointers == other.pointers && self.lists == other.lists && self.masked == other.masked
+        self.pointers == other.pointers
+            && self.lists == other.lists
+            && self.masked == other.masked
+            && self.failures == other.failures
     }
 }

@@ -5,16 +5,31 @@ use antfarm_model::{NodeNo, When};
 use super::graph::GraphRecord;
 use super::instance::{Ending, Instance, InstanceState};
 use super::kinds::FailureKind;
+use super::{ConditionState, Stage};
 
 /// The instances of a node that a retry resets.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Scope {
     Unsucceeded,
+    /// Also this instance, because the retry starts at a node of its child.
+    UnsucceededAnd(u32),
     All,
+}
+
+/// What a retry changes.
+#[derive(Debug, Default)]
+pub(crate) struct RetryPlan {
+    /// The instances to reset. The nodes of the graph, and those of each child, are in dependency order.
+    pub(crate) nodes: Vec<(NodeNo, Scope)>,
+    /// The children that continue, keeping their results.
+    pub(crate) resumed: Vec<u32>,
+    /// The children that start again from nothing, because their arguments may change.
+    pub(crate) discarded: Vec<u32>,
 }
 
 /// The flags that a node inherits from its dependencies while a retry is planned.
 #[derive(Debug, Clone, Copy, Default)]
+#[expect(clippy::struct_excessive_bools, reason = "the flags are independent")]
 struct Inherited {
     unvisited: u32,
     /// The node is downstream of the retry's `from` node.
@@ -23,41 +38,76 @@ struct Inherited {
     outdated: bool,
     /// An upstream node runs again.
     follows_rerun: bool,
+    /// An upstream `if` has skipped the node.
+    bypassed: bool,
 }
 
 impl GraphRecord {
-    /// Which instances of each node a retry resets, in dependency order. O(nodes + edges + ranges of identical
-    /// instances).
-    pub(crate) fn retry_plan(&self, from: Option<NodeNo>) -> Vec<(NodeNo, Scope)> {
-        let shape = self.shape();
-        let fresh = |node| Inherited { unvisited: shape.dependency_count(node), ..Inherited::default() };
-        let nodes = || (0..).map(NodeNo).take(shape.node_count());
-        let mut inherited: Vec<Inherited> = nodes().map(fresh).collect();
-        let mut free: Vec<NodeNo> = nodes().filter(|node| shape.dependency_count(*node) == 0).collect();
-        let mut plan = Vec::with_capacity(shape.node_count());
+    /// Plans a retry. O(nodes + edges + ranges of identical instances).
+    pub(crate) fn retry_plan(&self, from: Option<NodeNo>) -> RetryPlan {
+        let mut plan = RetryPlan::default();
+        let submitted: Vec<NodeNo> = (0..).map(NodeNo).take(self.shape.submitted_count()).collect();
+        self.plan_nodes(&submitted, from, false, &mut plan);
+        plan
+    }
+
+    /// Plans the submitted nodes, or those of one child.
+    fn plan_nodes(&self, nodes: &[NodeNo], from: Option<NodeNo>, requested: bool, plan: &mut RetryPlan) {
+        let (shape, row) = (self.shape(), |node: NodeNo| (node.0 - nodes[0].0) as usize);
+        let fresh =
+            |node: &NodeNo| Inherited { unvisited: shape.dependency_count(*node), requested, ..Inherited::default() };
+        let mut inherited: Vec<Inherited> = nodes.iter().map(fresh).collect();
+        let mut free: Vec<NodeNo> = nodes.iter().copied().filter(|node| shape.dependency_count(*node) == 0).collect();
         while let Some(node) = free.pop() {
-            let Inherited { requested, outdated, follows_rerun, .. } = inherited[node.0 as usize];
+            let Inherited { requested, outdated, follows_rerun, bypassed, .. } = inherited[row(node)];
             let requested = requested || from == Some(node);
             let all = requested || outdated || (follows_rerun && shape.when(node) != When::Success);
-            // Treat a skipped handler as done: re-evaluating its `when` condition is no reason to rerun downstream
-            // handlers.
+            let around_from = from.and_then(|from| shape.owners(from).find(|child| child.origin.node == node));
+            let bypassed = bypassed || self.is_declined(node);
+            // Treat a node that its `when` or an `if` has skipped as done: evaluating that again is no reason to rerun
+            // downstream handlers.
             let is_done = |one: &Instance| {
-                one.state == InstanceState::Succeeded || (one.state == InstanceState::Skipped && shape.is_handler(node))
+                let is_intended = bypassed || one.stage == Stage::Filtered || shape.is_handler(node);
+                one.is_done() || (one.state == InstanceState::Skipped && is_intended)
             };
             let reruns = all || follows_rerun || !self.distinct_instances(node).all(is_done);
             for successor in shape.successors(node) {
-                let next = &mut inherited[successor.node.0 as usize];
-                next.requested |= requested;
+                let next = &mut inherited[row(successor.node)];
+                next.requested |= requested || around_from.is_some();
                 next.outdated |= all && (successor.needs_result || shape.is_handler(successor.node));
                 next.follows_rerun |= reruns;
+                next.bypassed |= bypassed && !successor.conditional;
                 next.unvisited -= 1;
                 if next.unvisited == 0 {
                     free.push(successor.node);
                 }
             }
-            plan.push((node, if all { Scope::All } else { Scope::Unsucceeded }));
+            let partly = around_from.map_or(Scope::Unsucceeded, |child| Scope::UnsucceededAnd(child.origin.index));
+            let scope = if all { Scope::All } else { partly };
+            plan.nodes.push((node, scope));
+            if shape.options(node).sub_graph().is_some() {
+                self.plan_children(node, scope, from, plan);
+            }
         }
-        plan
+    }
+
+    fn plan_children(&self, node: NodeNo, scope: Scope, from: Option<NodeNo>, plan: &mut RetryPlan) {
+        let is_reset = |index: &u32| self.instance(node, *index).is_some_and(|one| scope.includes(*index, one));
+        for child in
+            (0..self.instance_count(node)).filter(is_reset).filter_map(|index| self.shape.child_of(node, index))
+        {
+            if scope == Scope::All { &mut plan.discarded } else { &mut plan.resumed }.push(child.no);
+            self.plan_nodes(&child.nodes().collect::<Vec<_>>(), from, scope == Scope::All, plan);
+        }
+    }
+
+    /// Whether the node's `if` is false, or is false for every item.
+    pub(crate) fn is_declined(&self, node: NodeNo) -> bool {
+        match self.condition(node) {
+            ConditionState::Known(verdict) => !verdict,
+            ConditionState::PerItem { .. } => self.distinct_instances(node).all(|one| one.stage == Stage::Filtered),
+            ConditionState::Unknown | ConditionState::Evaluating => false,
+        }
     }
 
     /// The first instance of each range of identical instances.
@@ -67,8 +117,8 @@ impl GraphRecord {
 }
 
 impl Scope {
-    pub(crate) fn includes(self, instance: &Instance) -> bool {
-        self == Self::All || instance.state != InstanceState::Succeeded
+    pub(crate) fn includes(self, index: u32, instance: &Instance) -> bool {
+        self == Self::All || self == Self::UnsucceededAnd(index) || !instance.is_done()
     }
 }
 

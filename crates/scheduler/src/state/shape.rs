@@ -1,30 +1,34 @@
-//! The immutable part of a submitted graph: its nodes, its edges, and its tools' settings at submission.
+//! The definition of a graph: its nodes, its edges, and its tools' settings at submission.
 
 mod builder;
+mod children;
 mod files;
 mod kind;
 mod lookups;
 mod outline;
 mod packed;
+mod part;
 mod spec;
 
 use std::collections::BTreeMap;
 use std::ops::Range;
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 
 use antfarm_model::{
-    Backoff, Control, CostClass, EffectClass, GraphDefinition, Labels, Manifest, Name, NodeNo, OnDeadline, OnFailure,
-    Span, ToolNo, WallTime, When, label_bytes,
+    Backoff, Control, CostClass, EffectClass, GraphDefinition, Labels, Manifest, Name, NodeNo, NodeOptions, OnCancel,
+    OnDeadline, OnFailure, Span, ToolNo, WallTime, When,
 };
 use serde::{Deserialize, Serialize};
 
 use super::ids::Instances;
-use crate::collections::{Memo, Rows, Texts, of_text};
-use files::ShapeFiles;
+use crate::collections::{of_shared, of_text};
+use children::Children;
 use kind::Kind;
-use lookups::Lookups;
-use packed::{InstanceSelector, PackedDependency, PackedReference};
+use packed::InstanceSelector;
+use part::Part;
 
+pub use children::Child;
+pub(crate) use children::{Origin, Slot};
 pub(crate) use files::{FileSupport, files_bytes};
 pub(crate) use kind::Anchor;
 pub(crate) use lookups::Scheduled;
@@ -77,32 +81,18 @@ pub struct GraphSpec {
     pub on_deadline: OnDeadline,
 }
 
-/// The immutable part of a submitted graph, stored in columns: one buffer for all node names, one for all arguments,
-/// and so on. Each node is a row, and [`NodeSpec`] is a view of one row.
+/// The nodes of a graph: those that were submitted, and those that its sub-graphs have added. A node never changes.
+/// [`NodeSpec`] is a view of one.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Shape {
     graph: GraphSpec,
     tools: Vec<ToolUse>,
     tool_names: Vec<Name>,
-    kinds: Vec<Kind>,
-    pointers: Vec<Arc<str>>,
-    names: Texts,
-    args: Texts,
-    references: Rows<PackedReference>,
-    after: Rows<PackedDependency>,
-    kind_of: Vec<u32>,
-    /// For each node `Kind` with a deadline, the nodes of that kind.
-    with_deadline: Rows<NodeNo>,
-    first_instance: Vec<u32>,
-    successors: Rows<Successor>,
-    dependencies: Vec<u32>,
-    by_name: Vec<NodeNo>,
-    controls: BTreeMap<NodeNo, Control>,
     max_parallel: Option<u32>,
-    files: Option<Box<ShapeFiles>>,
+    on_cancel: OnCancel,
     anchor: Anchor,
-    lookups: Lookups,
-    digest: Memo<[u8; 32]>,
+    root: Arc<Part>,
+    children: Children,
 }
 
 impl Shape {
@@ -122,35 +112,92 @@ impl Shape {
         &self.graph
     }
 
-    /// The number of nodes.
+    /// What a cancellation does unless the request chooses.
+    #[doc(hidden)]
+    pub fn on_cancel(&self) -> OnCancel {
+        self.on_cancel
+    }
+
+    /// The failure policies of the graph or child that a node belongs to.
+    pub(crate) fn policies(&self, node: NodeNo) -> (OnFailure, OnDeadline) {
+        let (part, _) = self.locate(node);
+        (part.on_failure, part.on_deadline)
+    }
+
+    /// The number of nodes. It includes the unused numbers of children that a retry has discarded.
     pub fn node_count(&self) -> usize {
-        self.names.len()
+        self.root.len() + self.children.owners.len()
     }
 
     /// A node; `None` if there is no such number.
     pub fn node(&self, node: NodeNo) -> Option<NodeSpec<'_>> {
-        ((node.0 as usize) < self.node_count()).then(|| NodeSpec::new(self, node))
+        let (part, row) = self.locate(node);
+        (row < part.len()).then(|| NodeSpec::new(self, node))
     }
 
-    /// All nodes with their numbers, in submission order.
+    /// All nodes with their numbers, in submission order. The nodes of children come last.
     pub fn nodes(&self) -> impl Iterator<Item = (NodeNo, NodeSpec<'_>)> {
-        (0..).map(NodeNo).take(self.node_count()).map(|no| (no, NodeSpec::new(self, no)))
+        (0..).map(NodeNo).take(self.node_count()).filter_map(|no| Some((no, self.node(no)?)))
     }
 
     /// Looks up a node by name. O(log n).
     pub fn node_named(&self, name: &str) -> Option<NodeNo> {
-        let id = |no: &NodeNo| self.names.get(no.0 as usize);
-        let place = self.by_name.binary_search_by(|no| id(no).cmp(name)).ok()?;
-        self.by_name.get(place).copied()
+        self.find(&self.root, name)
+    }
+
+    /// The part and the row of a node. The row is out of range if there is no such node.
+    fn locate(&self, node: NodeNo) -> (&Part, usize) {
+        self.owner(node).map_or((&self.root, node.0 as usize), |child| (&child.part, child.part.row(node)))
     }
 
     fn kind(&self, node: NodeNo) -> &Kind {
-        &self.kinds[self.kind_of[node.0 as usize] as usize]
+        static ABSENT: LazyLock<Kind> = LazyLock::new(Kind::absent);
+        let (part, row) = self.locate(node);
+        part.kind_of.get(row).map_or_else(|| &*ABSENT, |kind| &part.kinds[*kind as usize])
     }
 
-    /// The settings of a node's tool.
+    /// The settings of a node's tool. An approval or a sub-graph gets those of a pure tool that no forager has.
     pub fn tool(&self, node: NodeNo) -> &ToolUse {
-        &self.tools[self.kind(node).tool as usize]
+        static NONE: LazyLock<ToolUse> = LazyLock::new(|| ToolUse {
+            effects: EffectClass::Pure,
+            retries: 0,
+            ..ToolUse::new(ToolNo(u32::MAX), &Manifest::shell())
+        });
+        self.kind(node).tool.as_ref().map_or_else(|_| &*NONE, |tool| &self.tools[*tool as usize])
+    }
+
+    fn tool_name_of<'a>(&'a self, kind: &'a Kind) -> &'a Name {
+        kind.tool.as_ref().map_or_else(|shown| shown, |tool| &self.tool_names[*tool as usize])
+    }
+
+    /// A node's condition, action and other rare fields.
+    #[doc(hidden)]
+    pub fn options(&self, node: NodeNo) -> &NodeOptions {
+        static DEFAULTS: LazyLock<NodeOptions> = LazyLock::new(NodeOptions::default);
+        self.locate(node).0.options.get(&node).map_or_else(|| &*DEFAULTS, Arc::as_ref)
+    }
+
+    /// The options of the submitted nodes that have any.
+    pub(crate) fn all_options(&self) -> &BTreeMap<NodeNo, Arc<NodeOptions>> {
+        &self.root.options
+    }
+
+    /// Whether the node's instances become ready as soon as its dependencies, its arguments and `not_before` allow.
+    pub(crate) fn is_unconditional(&self, node: NodeNo) -> bool {
+        let options = self.options(node);
+        self.control(node).is_none() && options.condition.is_none() && options.action.is_none()
+    }
+
+    /// Whether the node is an array, or becomes one.
+    pub(crate) fn has_items(&self, node: NodeNo) -> bool {
+        let kind = self.kind(node);
+        kind.array.is_some() || kind.expands
+    }
+
+    /// The backoff between a node's attempts.
+    #[doc(hidden)]
+    pub fn backoff(&self, node: NodeNo) -> Backoff {
+        self.options(node).backoff.unwrap_or(self.tool(node).backoff)
     }
 
     /// Whether a node's attempts must never be repeated automatically.
@@ -160,8 +207,7 @@ impl Shape {
 
     /// The forager that a node is pinned to, and the node's deadline.
     pub(crate) fn pin_and_deadline(&self, node: NodeNo) -> (Option<&Name>, Option<WallTime>) {
-        let kind = self.kind(node);
-        (kind.pin.as_ref(), kind.deadline_from(self.anchor))
+        (self.kind(node).pin.as_ref(), self.deadline(node))
     }
 
     /// The labels that a forager needs to run a node.
@@ -169,9 +215,9 @@ impl Shape {
         self.kind(node).requires.as_ref()
     }
 
-    /// The nodes that require labels. O(nodes) if there are any, else O(kinds).
+    /// The submitted nodes that require labels. O(nodes) if there are any, else O(kinds).
     pub(crate) fn requirements(&self) -> impl Iterator<Item = (NodeNo, Arc<Labels>)> {
-        let nodes = if self.kinds.iter().any(|kind| kind.requires.is_some()) { self.node_count() } else { 0 };
+        let nodes = if self.root.kinds.iter().any(|kind| kind.requires.is_some()) { self.root.len() } else { 0 };
         (0..).map(NodeNo).take(nodes).filter_map(|node| Some((node, Arc::clone(self.requires(node)?))))
     }
 
@@ -180,26 +226,21 @@ impl Shape {
         self.max_parallel
     }
 
-    /// The index and the deadline of each node `Kind` that has a deadline.
-    pub(crate) fn deadlines(&self) -> impl Iterator<Item = (u32, WallTime)> {
-        (0..).zip(&self.kinds).filter_map(|(number, kind)| Some((number, kind.deadline_from(self.anchor)?)))
-    }
-
-    /// The nodes that share the `Kind` at index `kind`; empty unless that `Kind` has a deadline.
+    /// The submitted nodes that share the `Kind` at index `kind`; empty unless that `Kind` has a deadline.
     pub(crate) fn with_deadline(&self, kind: u32) -> &[NodeNo] {
-        self.with_deadline.get(kind as usize)
+        self.root.with_deadline.get(kind as usize)
     }
 
     /// A node's `for_each`, `when` and relative times; `None` if it uses none of them.
     pub fn control(&self, node: NodeNo) -> Option<&Control> {
-        self.controls.get(&node)
+        self.locate(node).0.controls.get(&node)
     }
 
     pub(crate) fn controls(&self) -> &BTreeMap<NodeNo, Control> {
-        &self.controls
+        &self.root.controls
     }
 
-    /// The condition under which a node runs.
+    /// The condition under which a node runs. It is `Always` for `when: none_failed`.
     pub fn when(&self, node: NodeNo) -> When {
         self.kind(node).when
     }
@@ -215,7 +256,7 @@ impl Shape {
 
     /// Whether any node has a relative deadline or `not_before` time. O(kinds).
     pub(crate) fn has_relative_times(&self) -> bool {
-        self.kinds.iter().any(|kind| kind.relative_deadline.is_some() || kind.relative_not_before.is_some())
+        self.root.kinds.iter().any(|kind| kind.relative_deadline.is_some() || kind.relative_not_before.is_some())
     }
 
     /// The graph's distinct tools.
@@ -240,19 +281,20 @@ impl Shape {
 
     /// The number of instances of all nodes, counting one for a node that [expands](Self::expands).
     pub fn instance_count(&self) -> u32 {
-        self.first_instance.last().copied().unwrap_or(0)
+        self.root.instances_end() + self.children.instances
     }
 
     /// The number of instances of a node as submitted, or 0 if there is no such node. See
     /// [`GraphRecord::instance_count`](crate::GraphRecord::instance_count) for the current number.
     pub fn instances(&self, node: NodeNo) -> u32 {
-        let at = node.0 as usize;
-        self.first_instance.get(at + 1).map_or(0, |end| end - self.first_instance[at])
+        let (part, row) = self.locate(node);
+        part.first_instance.get(row + 1).map_or(0, |end| end - part.first_instance[row])
     }
 
     /// The position of an instance among all instances of the graph; `None` if there is no such instance.
     pub(crate) fn position(&self, node: NodeNo, index: u32) -> Option<usize> {
-        (index < self.instances(node)).then(|| self.first_instance[node.0 as usize] as usize + index as usize)
+        let (part, row) = self.locate(node);
+        (index < self.instances(node)).then(|| part.first_instance[row] as usize + index as usize)
     }
 
     /// The positions of a range of existing instances; see [`Shape::position`].
@@ -264,59 +306,47 @@ impl Shape {
 
     /// The number of distinct dependencies of a node.
     pub(crate) fn dependency_count(&self, node: NodeNo) -> u32 {
-        self.dependencies[node.0 as usize]
+        let (part, row) = self.locate(node);
+        part.dependencies.get(row).copied().unwrap_or(0)
     }
 
     /// Whether any node depends on this node or on one of its instances.
     pub(crate) fn has_successors(&self, node: NodeNo) -> bool {
-        !self.successors.get(node.0 as usize).is_empty()
+        !self.successors(node).is_empty()
     }
 
     /// The successors that wait for all instances of a node.
     pub(crate) fn successors_of_all(&self, node: NodeNo) -> &[Successor] {
-        let all = self.successors.get(node.0 as usize);
+        let all = self.successors(node);
         &all[..all.partition_point(|successor| successor.which == InstanceSelector::ALL)]
     }
 
     /// Whether any successor depends on an individual instance of the node.
     pub(crate) fn has_successors_of_one(&self, node: NodeNo) -> bool {
-        self.successors.get(node.0 as usize).last().is_some_and(|last| last.which != InstanceSelector::ALL)
+        self.successors(node).last().is_some_and(|last| last.which != InstanceSelector::ALL)
     }
 
     /// The successors that wait for one instance of a node.
     pub(crate) fn successors_of_one(&self, node: NodeNo, index: u32) -> &[Successor] {
-        let (all, one) = (self.successors.get(node.0 as usize), InstanceSelector::from(Some(index)));
+        let (all, one) = (self.successors(node), InstanceSelector::from(Some(index)));
         let from = all.partition_point(|successor| successor.which < one);
         let to = all.partition_point(|successor| successor.which <= one);
         &all[from..to]
     }
 
-    /// The shape's digest. `compute` is called once, and its result is cached.
+    /// The digest of the submitted nodes. `compute` is called once, and its result is cached.
     pub(crate) fn digest(&self, compute: impl FnOnce() -> [u8; 32]) -> &[u8; 32] {
-        self.digest.of(compute)
+        self.root.digest.of(compute)
     }
 
     /// Memory use in bytes.
     pub(crate) fn bytes(&self) -> usize {
-        let columns = self.kind_of.capacity()
-            + self.first_instance.capacity()
-            + self.dependencies.capacity()
-            + self.by_name.capacity();
-        let lists = self.references.bytes() + self.after.bytes() + self.successors.bytes() + self.with_deadline.bytes();
-        let pointers: usize = self.pointers.iter().map(|pointer| size_of::<Arc<str>>() + of_text(pointer)).sum();
         let tool_names: usize = self.tool_names.iter().map(|name| size_of::<Name>() + of_text(name.as_str())).sum();
         of_text(self.graph.id.as_str())
             + tool_names
-            + self.names.bytes()
-            + self.args.bytes()
-            + lists
-            + self.lookups.bytes()
-            + self.files.as_deref().map_or(0, ShapeFiles::bytes)
-            + pointers
-            + self.kinds.iter().filter_map(|kind| kind.requires.as_deref()).map(label_bytes).sum::<usize>()
-            + self.controls.values().map(Control::bytes).sum::<usize>()
-            + columns * size_of::<u32>()
-            + self.kinds.capacity() * size_of::<Kind>()
+            + of_shared::<Part>()
+            + self.root.bytes()
+            + self.children.bytes()
             + self.tools.capacity() * size_of::<ToolUse>()
     }
 }

@@ -36,6 +36,7 @@ use v1::snapshot::{InstanceV1, NodeProgressV1, RecordV1};
 use v2::workflow::{ConstraintsV2, ControlV2, ControlsV2, GateV2, WorkflowV2};
 use v2::{CommandV2, EntryV2, RecordV2};
 use v3::files::GraphFilesV3;
+use v3::flow::{GateV3, GraphFlowV3};
 use v3::instance::InstanceV3;
 use v3::{EntryV3, RecordV3};
 
@@ -115,8 +116,12 @@ pub(crate) fn encode_workflow(
 
 fn encode_graph(graph: &GraphDefinition, controls: &ControlsV2, constraints: &Constraints) -> Vec<u8> {
     let plain = GraphV1::borrowed(graph);
-    if let Some(files) = GraphFilesV3::of(graph) {
-        encode(Kind::Graph, 3, &((plain, controls, ConstraintsV2::freeze(constraints)), files))
+    if graph.bundle.is_some() || graph.uses_store() || graph.has_options() {
+        encode(
+            Kind::Graph,
+            3,
+            &((plain, controls, ConstraintsV2::freeze(constraints)), GraphFilesV3::of(graph), GraphFlowV3::of(graph)),
+        )
     } else if controls.is_empty() && constraints.is_empty() {
         encode(Kind::Graph, 1, &plain)
     } else {
@@ -130,8 +135,8 @@ pub(crate) fn decode_graph(bytes: &[u8]) -> Result<GraphDefinition, Refusal> {
     let decode = |blob: Blob<'_>| match blob.version {
         1 => blob.decode::<GraphV1>().map(|graph| Ok(graph.thaw())),
         2 => blob.decode().map(workflow),
-        3 => blob.decode().and_then(|(graph, files): (WorkflowV2, GraphFilesV3)| {
-            workflow(graph).map(|graph| files.add_to(graph)).transpose().ok_or_else(|| blob.malformed())
+        3 => blob.decode().and_then(|(graph, files, flow): (WorkflowV2, GraphFilesV3, GraphFlowV3)| {
+            workflow(graph).map(|graph| flow.add_to(files.add_to(graph)?)).transpose().ok_or_else(|| blob.malformed())
         }),
         found => Err(CodecError::UnknownVersion { found, known: GraphFormat::LATEST.0 }),
     };
@@ -193,7 +198,11 @@ pub(crate) fn progress_bytes(progress: &[NodeProgress]) -> Vec<u8> {
 
 /// The bytes that the state digest covers for a chunk of gates.
 pub(crate) fn gate_bytes(gates: &[Gate]) -> Vec<u8> {
-    antfarm_binary::encode(&FrozenSlice::<_, GateV2>::new(gates))
+    if gates.iter().all(GateV2::fits) {
+        antfarm_binary::encode(&FrozenSlice::<_, GateV2>::new(gates))
+    } else {
+        encode(Kind::SnapshotRecord, 3, &FrozenSlice::<_, GateV3>::new(gates))
+    }
 }
 
 fn encode(kind: Kind, version: u16, payload: &impl Serialize) -> Vec<u8> {

@@ -3,7 +3,7 @@
 use antfarm_model::FeatureLevel;
 
 use super::codec::GraphFormat;
-use crate::command::{CodecError, Command, Entry, GraphSource, Refusal};
+use crate::command::{CodecError, Command, Entry, FlowCommand, GraphSource, Refusal};
 use crate::machine::State;
 use crate::storage::codec;
 
@@ -18,6 +18,11 @@ impl Command {
     /// The format of the graph that this command carries.
     fn graph_format(&self) -> Option<GraphFormat> {
         if let Self::Submit(GraphSource::Inline(bytes)) | Self::Upload { part: 0, bytes, .. } = self {
+            return Some(GraphFormat::of(bytes));
+        }
+        if let Self::Flow(command) = self
+            && let FlowCommand::StartChild { child: Ok(bytes), .. } = &**command
+        {
             return Some(GraphFormat::of(bytes));
         }
         self.scheduled_graph().map(|bytes| GraphFormat::of(bytes))

@@ -5,6 +5,7 @@ mod backlog;
 mod digest;
 mod excerpt;
 mod files;
+mod flow;
 mod graph;
 #[cfg(test)]
 mod tests;
@@ -29,6 +30,7 @@ pub(crate) use additions::{AccessRecord, LeaseRecord, SchedulesRecord};
 pub(crate) use backlog::BacklogRecord;
 pub(crate) use files::FilesRecord;
 use files::count_bundle_users;
+pub(crate) use flow::{FlowRecord, StoredChild};
 use graph::{GraphBody, graph_records};
 pub(crate) use graph::{GraphHead, WorkflowRecord};
 

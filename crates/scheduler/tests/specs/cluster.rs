@@ -21,8 +21,8 @@ pub(crate) fn manifest(tool: &str, class: CostClass, effects: EffectClass) -> Ma
 
 pub(crate) fn submission(text: &str) -> Command {
     let options = document::ReadOptions::default();
-    let graph = document::graph_with(text.as_bytes(), &Limits::default(), &options).expect("tests submit good graphs");
-    Command::Submit(GraphSource::Inline(GraphSource::encode_workflow(&graph).into()))
+    let graph = document::read_graph(text.as_bytes(), &Limits::default(), &options).expect("tests submit good graphs");
+    Command::Submit(GraphSource::Inline(GraphSource::encode_graph(&graph).into()))
 }
 
 /// A test cluster: the scheduler's state, with a simulated leader's clocks, liveness records and policy.

@@ -23,6 +23,7 @@ mod fair_order;
 mod fan_in;
 mod feature_levels;
 mod files;
+mod flow;
 mod for_each;
 mod forgetting;
 mod fuzz;

@@ -1,4 +1,4 @@
-//! Runs one graph step by step at feature level 2, for the specifications of `for_each`, `when` and retries.
+//! Runs one graph step by step for the specifications of `for_each`, `when`, `if`, sub-graphs and retries.
 
 use std::fmt::Write as _;
 
@@ -21,8 +21,12 @@ impl Pipeline {
     }
 
     pub(crate) fn with_budget(fields: &str, units: u32) -> Self {
+        Self::at_level(fields, units, FeatureLevel::V2)
+    }
+
+    pub(crate) fn at_level(fields: &str, units: u32, level: FeatureLevel) -> Self {
         let mut cluster = Cluster::new();
-        cluster.apply(vec![Command::RaiseFeatureLevel { level: FeatureLevel::V2 }, Command::SetWorkBudget { units }]);
+        cluster.apply(vec![Command::RaiseFeatureLevel { level }, Command::SetWorkBudget { units }]);
         cluster.tool("work", CostClass::Cpu, EffectClass::Guarded);
         cluster.tool("pay", CostClass::Cpu, EffectClass::Irrevocable);
         cluster.forager("f", 100, &["work", "pay"]);
@@ -39,13 +43,19 @@ impl Pipeline {
     /// Applies the leader's decisions, then continues from a snapshot. Returns whether anything was due.
     pub(crate) fn step(&mut self) -> bool {
         self.cluster.heartbeat_all();
-        let commands = self.cluster.decisions(&InFlight::default());
+        let mut commands = self.cluster.decisions(&InFlight::default());
+        commands.extend(self.evaluations());
         let is_due = !commands.is_empty() || self.cluster.state.is_due(self.cluster.now.wall, self.cluster.now.elapsed);
         self.cluster.apply(commands);
         let snapshot = self.cluster.state.snapshot();
         self.cluster.state = State::load(snapshot.records().map(Ok::<_, LoadError>)).expect("a snapshot loads");
         assert_eq!(self.cluster.state.snapshot().digest(), snapshot.digest());
         is_due
+    }
+
+    pub(crate) fn evaluations(&self) -> Vec<Command> {
+        let done = self.cluster.state.evaluations(GraphNo(0), true).run(&antfarm_model::Limits::default());
+        done.into_iter().map(|one| Command::Flow(Box::new(one.command))).collect()
     }
 
     pub(crate) fn settle(&mut self) {

@@ -7,10 +7,12 @@ use crate::document::errors::Errors;
 use crate::document::path::Path;
 use crate::document::place::Place;
 use crate::document::{Position, Tree, Value, suggestion};
-use crate::{Limits, NodeNo};
+use crate::{Limits, NodeNo, SubGraph};
 
 use crate::document::fields::Fields;
 use crate::document::quote::quote;
+
+use super::sub_graph::Nesting;
 
 /// The maximum node count of a graph whose errors suggest similar node names. In larger graphs the search would be too
 /// slow.
@@ -46,6 +48,7 @@ pub(super) enum Size {
 pub(super) struct Declarations<'t, 'p> {
     pub(super) nodes: Vec<Declared<'t>>,
     by_name: BTreeMap<&'t str, NodeNo>,
+    pub(super) nesting: Nesting<'p>,
     path: &'p Path<'p>,
     /// Whether `nodes` is a list of nodes with `id` rather than a map.
     is_list: bool,
@@ -53,7 +56,12 @@ pub(super) struct Declarations<'t, 'p> {
 
 impl<'t, 'p> Declarations<'t, 'p> {
     /// Reads `nodes`: a map from name to node, or a list of nodes with `id`.
-    pub(super) fn read(place: Place<'t, 'p>, limits: &Limits, errors: &mut Errors) -> Option<Self> {
+    pub(super) fn read(
+        place: Place<'t, 'p>,
+        nesting: Nesting<'p>,
+        limits: &Limits,
+        errors: &mut Errors,
+    ) -> Option<Self> {
         let (count, is_list) = match &place.tree.value {
             Value::Map(entries) => (entries.len(), false),
             Value::List(items) => (items.len(), true),
@@ -66,13 +74,17 @@ impl<'t, 'p> Declarations<'t, 'p> {
         if count == 0 {
             place.report(errors, || "a graph has at least one node".to_owned());
         }
+        if nesting.depth > 0 && count > SubGraph::MAX_NODES {
+            return place
+                .reject(errors, || format!("has {count} nodes; a sub-graph has at most {}", SubGraph::MAX_NODES));
+        }
         if count > limit as usize {
             let message =
                 || format!("has {count} nodes; a graph has at most {limit}. Use array nodes, or split the graph");
             return place.reject(errors, message);
         }
         let mut declared =
-            Self { nodes: Vec::with_capacity(count), by_name: BTreeMap::new(), path: place.path, is_list };
+            Self { nodes: Vec::with_capacity(count), by_name: BTreeMap::new(), nesting, path: place.path, is_list };
         match &place.tree.value {
             Value::Map(entries) => {
                 for (key, tree) in entries {
@@ -116,10 +128,26 @@ impl<'t, 'p> Declarations<'t, 'p> {
         self.by_name.get(name).copied()
     }
 
+    /// The number of a node outside this sub-graph whose files it may take. Its own nodes take precedence.
+    pub(super) fn import(&self, name: &str) -> Option<NodeNo> {
+        let at = self.nesting.imports.iter().position(|(import, _)| import.as_str() == name)?;
+        u32::try_from(self.nodes.len() + at).ok().filter(|_| self.find(name).is_none()).map(NodeNo)
+    }
+
+    pub(super) fn starting_with(&self, prefix: &str) -> Option<&'t str> {
+        let by_name: &BTreeMap<&str, NodeNo> = &self.by_name;
+        self.nodes[by_name.range(prefix..).next()?.1.0 as usize].name.filter(|name| name.starts_with(prefix))
+    }
+
     /// The "did you mean" suffix for an error about an unknown name. May be empty.
     pub(super) fn suggestion(&self, name: &str) -> String {
         let few = self.nodes.len() <= SUGGESTION_NODES;
-        if few { suggestion::did_you_mean(name, self.by_name.keys().copied()) } else { String::new() }
+        let meant = if few { suggestion::did_you_mean(name, self.by_name.keys().copied()) } else { String::new() };
+        if meant.is_empty() && self.nesting.depth > 0 {
+            "; a sub-graph sees other nodes only through its node's args and inputs".to_owned()
+        } else {
+            meant
+        }
     }
 
     fn add_item(&mut self, tree: &'t Tree<'t>, limits: &Limits, errors: &mut Errors) {

@@ -5,12 +5,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::declared::Size;
 use super::files;
 use super::reference::Resolver;
+use super::sub_graph;
 use crate::document::errors::Errors;
+use crate::document::params::STAND_IN;
 use crate::document::path::Path;
 use crate::document::place::Place;
 use crate::document::quote::quote;
 use crate::document::{Key, Value, suggestion};
-use crate::{FilePath, FilePattern, Input, InvalidPath, MAX_INPUTS, NodeNo};
+use crate::{Dependency, FilePath, FilePattern, Input, InvalidPath, MAX_INPUTS, Name, NodeNo};
 
 /// How many bytes of paths and patterns are compared for one graph. Later paths are checked only when the node runs.
 const MAX_COMPARED_BYTES: usize = 64 << 20;
@@ -21,7 +23,7 @@ const LISTED_OUTPUTS: usize = 5;
 /// The outputs of the nodes that inputs have named so far. A node may name a producer that is not compiled yet.
 #[derive(Default)]
 pub(super) struct Producers {
-    /// `None` if the outputs have an error, which the producer reports.
+    /// `None` if the outputs have an error, which the producer reports, or depend on a sub-graph's arguments.
     outputs: BTreeMap<NodeNo, Option<Vec<FilePattern>>>,
     compared_bytes: usize,
 }
@@ -52,15 +54,45 @@ impl Producers {
         Some(reader.inputs.into_iter().collect())
     }
 
+    /// Reads the `inputs` of a node with `graph`: the nodes that the `inputs` within the sub-graph may name.
+    pub(super) fn imports(
+        &mut self,
+        place: Place<'_, '_>,
+        resolver: Resolver<'_, '_, '_>,
+        errors: &mut Errors,
+    ) -> Option<Vec<(Name, NodeNo)>> {
+        let (inputs, declared) = (self.inputs(place, resolver, errors)?, resolver.declared);
+        if inputs.iter().any(|input| input.path.is_some() || input.place.is_some() || input.of.index.is_some()) {
+            let message =
+                "on a node with graph, list only names of nodes; the sub-graph's nodes then choose their files";
+            errors.strictly(|errors| place.report(errors, || message.to_owned()));
+        }
+        let name = |node: NodeNo| match declared.nodes.get(node.0 as usize) {
+            Some(own) => Name::new(own.name?).ok(),
+            None => Some(declared.nesting.imports[node.0 as usize - declared.nodes.len()].0.clone()),
+        };
+        inputs.iter().map(|input| Some((name(input.of.node)?, input.of.node))).collect()
+    }
+
     /// Checks that the input's producer has outputs, and that they can contain the input's path.
     fn check(&mut self, input: &Input, resolver: Resolver<'_, '_, '_>) -> Result<(), String> {
-        let producer = &resolver.declared.nodes[input.of.node.0 as usize];
+        let Some(producer) = resolver.declared.nodes.get(input.of.node.0 as usize) else { return Ok(()) };
         let name = || quote(producer.name.unwrap_or_default());
-        let outputs = self.outputs.entry(input.of.node).or_insert_with(|| match producer.tree.field("outputs") {
-            Some(tree) => files::patterns(Place { tree, path: &Path::Root }, &mut Errors::default()),
+        let outputs = self.outputs.entry(input.of.node).or_insert_with(|| match sub_graph::outputs_of(producer.tree) {
+            Some(tree) => files::patterns(Place { tree, path: &Path::Root }, &mut Errors::default()).filter(|all| {
+                let is_open = |text: &str| text.contains("{{") || text.contains(STAND_IN);
+                let may_be_open = producer.tree.field("graph").is_some() || resolver.declared.nesting.depth > 0;
+                !may_be_open || !all.iter().any(|pattern| is_open(pattern.as_str()))
+            }),
             None => Some(Vec::new()),
         });
         let Some(outputs) = outputs else { return Ok(()) };
+        if outputs.is_empty() && producer.tree.field("graph").is_some() {
+            return Err(format!(
+                "the sub-graph of {} has no outputs; its result must be one $ref to a single node with outputs",
+                name()
+            ));
+        }
         if outputs.is_empty() {
             return Err(format!("the node {} has no outputs; add outputs to it, or use after to only wait", name()));
         }
@@ -125,15 +157,19 @@ impl Reader<'_, '_, '_, '_> {
             let message = || format!("{} must start with a node's name, as in fetch/rows.txt", quote(text));
             return place.reject(self.errors, message);
         }
-        let of = self.resolver.dependency(place, node, self.errors);
+        let of = match self.resolver.declared.import(node) {
+            Some(node) => Some(Dependency { node, index: None }),
+            None if node.contains(STAND_IN) => self.resolver.dependency(place, node, self.errors),
+            None => self.errors.strictly(|errors| self.resolver.dependency(place, node, errors)),
+        };
         let path = (!path.is_empty()).then(|| file_path(path).map_err(|why| place.report(self.errors, || why)));
         let input = Input { of: of?, path: path.transpose().ok()?, place: target.transpose().ok()? };
         if let Err(why) = self.producers.check(&input, self.resolver) {
             return place.reject(self.errors, || why);
         }
-        let producer = &self.resolver.declared.nodes[input.of.node.0 as usize];
-        let is_plain = producer.size == Size::Plain;
-        if !is_plain && !input.fits_with_index(producer.name.unwrap_or_default()) {
+        let producer = self.resolver.declared.nodes.get(input.of.node.0 as usize);
+        let is_plain = producer.is_none_or(|producer| producer.size == Size::Plain);
+        if !is_plain && !input.fits_with_index(producer.and_then(|producer| producer.name).unwrap_or_default()) {
             let message = || format!("with its place and index, the path is longer than {} bytes", FilePath::MAX_BYTES);
             return place.reject(self.errors, message);
         }

@@ -10,17 +10,20 @@ use super::inputs::Producers;
 use super::reference::Resolver;
 use super::run::Run;
 use super::{Defaults, files, requires, retries, timeout};
+use super::{options, sub_graph};
+use crate::document::Tree;
 use crate::document::Value;
 use crate::document::errors::Errors;
 use crate::document::fields::Fields;
 use crate::document::path::Path;
 use crate::document::place::{Place, parsed};
 use crate::{
-    Args, Dependency, Labels, Limits, Manifest, Name, NodeDefinition, NodeFiles, Reference, SHELL_TOOL, Variable, When,
+    Action, Args, Dependency, Labels, Limits, Manifest, Name, NodeDefinition, NodeFiles, NodeOptions, Reference,
+    SHELL_TOOL, Variable, When,
 };
 
 /// The fields of a node in the list form of `nodes`. In the map form, the key replaces `id`.
-const FIELDS: [&str; 18] = [
+const FIELDS: [&str; 24] = [
     "id",
     "tool",
     "args",
@@ -39,6 +42,20 @@ const FIELDS: [&str; 18] = [
     "requires",
     "inputs",
     "outputs",
+    "if",
+    "graph",
+    "approval",
+    "optional",
+    "backoff",
+    "description",
+];
+
+/// The values of `when`. `None` is `none_failed`.
+const WHEN: [(&str, Option<When>); 4] = [
+    ("success", Some(When::Success)),
+    ("failure", Some(When::Failure)),
+    ("always", Some(When::Always)),
+    ("none_failed", None),
 ];
 
 /// The number of maximum-size nodes that fit in one Raft entry. Limiting a node's size lets a graph be replicated in
@@ -52,7 +69,9 @@ const NODES_PER_ENTRY: usize = 2;
 pub(super) struct Compiler<'c, 't, 'p> {
     declared: &'c Declarations<'t, 'p>,
     defaults: Defaults,
-    node_bytes: usize,
+    /// `defaults` as written, which sub-graphs inherit.
+    written_defaults: Option<&'t Tree<'t>>,
+    limits: Limits,
     errors: &'c mut Errors,
     /// A cache of validated tool and forager names, which many nodes share.
     names: BTreeMap<&'t str, Name>,
@@ -72,13 +91,15 @@ impl<'c, 't, 'p> Compiler<'c, 't, 'p> {
     pub(super) fn new(
         declared: &'c Declarations<'t, 'p>,
         defaults: Defaults,
+        written_defaults: Option<&'t Tree<'t>>,
         limits: &Limits,
         errors: &'c mut Errors,
     ) -> Self {
         Self {
             declared,
             defaults,
-            node_bytes: limits.entry_bytes as usize / NODES_PER_ENTRY,
+            written_defaults,
+            limits: *limits,
             errors,
             names: BTreeMap::new(),
             no_args: "{}".into(),
@@ -122,15 +143,18 @@ impl<'c, 't, 'p> Compiler<'c, 't, 'p> {
         let Some(fields) = Fields::read(place, known, errors) else { return node };
         let resolver = Resolver { declared, of: declared.number(number) };
         let names = &mut self.names;
-        let run = Run::read(&fields, self.defaults.shell, errors);
-        if run.is_some() {
+        let action = ["graph", "approval"].into_iter().find(|field| this.tree.field(field).is_some());
+        let run = if action.is_none() { Run::read(&fields, self.defaults.shell, errors) } else { None };
+        if let Some(action) = action {
+            options::refuse_program_fields(&fields, action, errors);
+        } else if run.is_some() {
             node.tool = names.entry(SHELL_TOOL).or_insert_with(|| Manifest::shell().name).clone();
         } else if let Some(tool) = fields.required("tool", errors, |place, errors| name(place, names, errors)) {
             node.tool = tool;
         }
         node.pin = fields.optional("pin", errors, |place, errors| name(place, names, errors));
-        node.when =
-            fields.optional("when", errors, |place, errors| place.one_of(&When::NAMED, errors)).unwrap_or_default();
+        let when = fields.optional("when", errors, |place, errors| place.one_of(&WHEN, errors));
+        node.when = when.map_or(When::Success, |when| when.unwrap_or(When::Always));
         node.for_each = fields
             .optional("for_each", errors, |place, errors| control::for_each(place, resolver, errors))
             .map(Box::new);
@@ -147,13 +171,19 @@ impl<'c, 't, 'p> Compiler<'c, 't, 'p> {
         }
         let mut after =
             fields.optional("after", errors, |place, errors| after(place, resolver, errors)).unwrap_or_default();
-        let inputs = fields.optional("inputs", errors, |place, errors| self.producers.inputs(place, resolver, errors));
+        let options = NodeOptions { none_failed: when == Some(None), ..self.options(place, &fields, resolver) };
+        after.extend(options.sources());
+        let errors = &mut *self.errors;
+        let inputs = fields.optional("inputs", errors, |place, errors| {
+            action.is_none().then(|| self.producers.inputs(place, resolver, errors))?
+        });
         let outputs = fields.optional("outputs", errors, files::patterns);
         let files = NodeFiles { inputs: inputs.unwrap_or_default(), outputs: outputs.unwrap_or_default() };
         if !files.inputs.is_empty() || !files.outputs.is_empty() {
             after.extend(files.inputs.iter().map(|input| input.of));
             node.files = Some(shared(&mut self.file_sets, files));
         }
+        after.retain(|of| (of.node.0 as usize) < declared.nodes.len()); // an import has ended before the child starts
         node.after = without_implied(after, &node.args.references);
         let list = node.for_each.as_ref().and_then(|list| list.source());
         node.after.extend(list.filter(|list| node.dependencies().all(|of| of != *list)));
@@ -166,8 +196,47 @@ impl<'c, 't, 'p> Compiler<'c, 't, 'p> {
         node.retries = fields.optional("retries", errors, retries).or(node.retries);
         node.requires =
             fields.optional("requires", errors, requires::read).map(|labels| shared(&mut self.label_sets, labels));
+        self.set_options(place, &mut node, options);
         self.check_size(place, &node);
         node
+    }
+
+    fn options(
+        &mut self,
+        place: Place<'t, '_>,
+        fields: &Fields<'t, '_>,
+        resolver: Resolver<'_, '_, '_>,
+    ) -> NodeOptions {
+        let mut options = options::read(fields, resolver, self.errors);
+        if place.tree.field("graph").is_some() {
+            let imports =
+                fields.optional("inputs", self.errors, |place, errors| self.producers.imports(place, resolver, errors));
+            let graph = sub_graph::read(
+                place,
+                self.written_defaults,
+                imports.unwrap_or_default(),
+                resolver,
+                &self.limits,
+                self.errors,
+            );
+            options.action = graph.map(Action::Graph);
+        } else if options.action.is_none() {
+            options.backoff = options.backoff.or(self.defaults.backoff);
+        }
+        options
+    }
+
+    fn set_options(&mut self, place: Place<'_, '_>, node: &mut NodeDefinition, options: NodeOptions) {
+        if let Some(action) = &options.action {
+            (node.tool, node.timeout, node.retries) = (Name::new(action.tool()).expect("a valid name"), None, None);
+        }
+        if options.none_failed
+            && node.dependencies().next().is_none()
+            && place.tree.field("after").is_none_or(|it| it.value == Value::List(Vec::new()))
+        {
+            place.report(self.errors, || "when: none_failed joins branches; name them in after".to_owned());
+        }
+        node.options = (options != NodeOptions::default()).then(|| Arc::new(options));
     }
 
     /// A node with the default for every field.
@@ -186,6 +255,12 @@ impl<'c, 't, 'p> Compiler<'c, 't, 'p> {
 
     fn id(&mut self, this: &Declared<'_>, path: &Path<'_>) -> Name {
         let Some(name) = this.name else { return self.dummy_name.clone() };
+        let room = Name::MAX_LENGTH.saturating_sub(self.declared.nesting.prefix_len);
+        if (room + 1..=Name::MAX_LENGTH).contains(&name.len()) {
+            self.errors.add(path, this.position, || {
+                format!("after the names of its parents, this name has room for {room} characters")
+            });
+        }
         Name::new(name).unwrap_or_else(|why| {
             let id = Path::Key(path, "id");
             let path = if self.declared.is_list() { &id } else { path };
@@ -195,7 +270,7 @@ impl<'c, 't, 'p> Compiler<'c, 't, 'p> {
     }
 
     fn check_size(&mut self, place: Place<'_, '_>, node: &NodeDefinition) {
-        let (size, most) = (stored_bytes(node), self.node_bytes);
+        let (size, most) = (stored_bytes(node), self.limits.entry_bytes as usize / NODES_PER_ENTRY);
         if size > most {
             place.report(self.errors, || {
                 format!("takes about {size} bytes; a node takes at most {most}. Give large arguments by reference, use array nodes instead of many references")
@@ -272,6 +347,7 @@ fn stored_bytes(node: &NodeDefinition) -> usize {
         .sum();
     let names =
         node.id.as_str().len() + node.tool.as_str().len() + node.pin.as_ref().map_or(0, |pin| pin.as_str().len());
-    let files = node.files.as_deref().map_or(0, NodeFiles::bytes);
+    let files =
+        node.files.as_deref().map_or(0, NodeFiles::bytes) + node.options.as_deref().map_or(0, NodeOptions::bytes);
     FIXED + names + files + node.args.json.len() + pointers + NUMBERS * (node.args.references.len() + node.after.len())
 }

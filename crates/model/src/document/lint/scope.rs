@@ -34,10 +34,19 @@ pub(super) struct Speller {
 }
 
 impl<'t> Scope<'t> {
-    pub(super) fn new(graph: &'t Tree<'t>, nodes: &'t Tree<'t>, implied: &[&'t str], speller: &'t Speller) -> Self {
+    pub(super) fn new(
+        graph: &'t Tree<'t>,
+        nodes: &'t Tree<'t>,
+        implied: &[&'t str],
+        inherited_shell: Option<&'t Tree<'t>>,
+        speller: &'t Speller,
+    ) -> Self {
         Self {
             params: keys_of(graph.field("params")).chain(implied.iter().copied()).collect(),
-            default_shell: graph.field("defaults").and_then(|map| map.field("shell").or_else(|| map.field("$param"))),
+            default_shell: graph
+                .field("defaults")
+                .and_then(|map| map.field("shell").or_else(|| map.field("$param")))
+                .or(inherited_shell),
             speller,
             nodes,
             is_null: OnceCell::new(),

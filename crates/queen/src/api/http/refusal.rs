@@ -43,6 +43,7 @@ impl From<Refusal> for Problem {
             Refusal::UploadIncomplete | Refusal::StaleEpoch { .. } | Refusal::RequestRepeated => {
                 Self::outcome_unknown()
             }
+            Refusal::NotAnApprover(_) => Self::new(Kind::Forbidden, detail),
             Refusal::GraphConflict(_)
             | Refusal::IdTaken(_)
             | Refusal::GraphEnded
@@ -60,6 +61,10 @@ impl From<Refusal> for Problem {
             | Refusal::PinnedElsewhere
             | Refusal::LabelsNotMet
             | Refusal::NoStoreThere
+            | Refusal::NotAnApproval
+            | Refusal::AlreadyAnswered { .. }
+            | Refusal::ApprovalClosed
+            | Refusal::ApprovalWithoutItems
             | Refusal::StoreChanged
             | Refusal::AtLimit
             | Refusal::NothingToDecide

@@ -9,7 +9,7 @@ use antfarm_api::ScheduleFilter;
 use antfarm_api::requests::{BundleQuery, NoQuery, Page};
 use antfarm_api::views::{AppliedSchedule, SchedulePage, ScheduleReport, ScheduleView, WarningView};
 use antfarm_model::document::{self, Format, ReadOptions, ScheduleFile};
-use antfarm_model::{Fault, FeatureLevel, Limits, Name, SHELL_TOOL, Schedule, ScheduledTime, Timing, WallTime};
+use antfarm_model::{Fault, FeatureLevel, Limits, Name, Schedule, ScheduledTime, Timing, WallTime};
 use antfarm_scheduler::{Command, Refusal, Reply, RunKind, ScheduleCommand, ScheduleRecord};
 use axum::Json;
 use axum::extract::Path;
@@ -190,7 +190,7 @@ fn read(
     if bytes > most {
         return Err(invalid(format!("the schedule takes {bytes} bytes, more than {most}, half of limits.entry_bytes")));
     }
-    let run_node = graph.nodes.iter().find(|node| node.tool.as_str() == SHELL_TOOL).map(|node| node.id.clone());
+    let run_node = graph.nodes.iter().find(|node| node.runs_shell()).map(|node| node.id.clone());
     let level_3_feature = match antfarm_calendar::basic_spelling(&schedule.timing) {
         Some(basic) => Some(format!("this spelling of the cron expression {basic:?}")),
         None => schedule.level_3_field(limits).map(|field| format!("`{field}` in a schedule")),

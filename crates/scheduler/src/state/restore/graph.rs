@@ -4,6 +4,7 @@ use antfarm_model::{Fence, NodeNo, WallTime};
 
 use super::Restore;
 use crate::collections::{SharedMap, allocated};
+use crate::state::Child;
 use crate::state::graph::{GraphPhase, GraphRecord};
 use crate::state::ids::{AttemptId, InstanceId};
 use crate::state::instance::{ClosedAttempt, InstanceState};
@@ -20,8 +21,9 @@ pub(crate) struct RestoredGraph {
     /// The instances that were reported or decided as succeeded while their node still waited for a dependency or
     /// `not_before`. Their successors are released once that wait ends.
     pub(crate) unreleased: SharedMap<NodeNo, SharedMap<u32, ()>>,
-    /// For each irrevocable `for_each` node whose list was computed after a restore, the fence of the log entry that
-    /// computed the list. An attempt with a lower fence may have had a different item at the same index.
+    /// For each irrevocable `for_each` node whose list was computed after a restore, and each irrevocable node of a child
+    /// that started after one, the fence of that log entry.
+    /// An attempt with a lower fence may have had a different item at the same index.
     pub(crate) listed_at: SharedMap<NodeNo, Fence>,
 }
 
@@ -64,7 +66,11 @@ impl GraphRecord {
             Scheduled::NotBefore(_) => None,
         });
         let is_unfinished = |node: &&NodeNo| self.distinct_instances(**node).any(|one| !one.state.is_final());
-        deadlines.find_map(|(kind, moment)| Some((*self.shape.with_deadline(kind).iter().find(is_unfinished)?, moment)))
+        let submitted = deadlines
+            .find_map(|(kind, moment)| Some((*self.shape.with_deadline(kind).iter().find(is_unfinished)?, moment)));
+        let mut added = self.shape.children().take_while(|_| self.holds_deadlines()).flat_map(Child::nodes);
+        let overdue = |node| Some((node, self.shape.deadline(node).filter(|at| *at <= now && is_unfinished(&&node))?));
+        submitted.or_else(|| added.find_map(overdue))
     }
 
     /// Whether the node is a `for_each` node whose list has not been computed, so that it has one placeholder instance.
@@ -76,12 +82,14 @@ impl GraphRecord {
     /// Whether the attempt is known to have processed the `for_each` item that its instance has now.
     ///
     /// After the backup, the previous cluster may have retried the graph and computed another list. So for a list that
-    /// comes from a result, the index identifies the item only for attempts in the instance's history.
+    /// comes from a result, the index identifies the item only for attempts in the instance's history. The same
+    /// holds for the number of a child's node.
     #[doc(hidden)]
     pub fn had_same_item(&self, AttemptId { instance: InstanceId { node, index, .. }, fence }: &AttemptId) -> bool {
         let is_it = |closed: &ClosedAttempt| closed.fence == *fence && closed.forager != Restore::UNKNOWN_FORAGER;
         let is_on_record = || self.instance(*node, *index).is_some_and(|instance| instance.closed.iter().any(is_it));
-        self.had_list_before(*node, *fence) && (self.expanded.get(node).is_none() || is_on_record())
+        let is_fixed = self.expanded.get(node).is_none() && self.shape.owner(*node).is_none();
+        self.had_list_before(*node, *fence) && (is_fixed || is_on_record())
     }
 
     /// Whether the node's current `for_each` list already existed when the attempt with this fence was assigned. Always

@@ -33,13 +33,13 @@ impl Shape {
     /// The digest of the graph's bundle.
     #[doc(hidden)]
     pub fn bundle(&self) -> Option<ContentDigest> {
-        self.files.as_ref()?.bundle
+        self.root.files.as_ref()?.bundle
     }
 
     /// A node's inputs and outputs, if it has any. O(log n).
     #[doc(hidden)]
     pub fn files(&self, node: NodeNo) -> Option<&NodeFiles> {
-        let files = self.files.as_ref()?;
+        let files = self.locate(node).0.files.as_ref()?;
         let at = files.nodes.binary_search_by_key(&node, |(node, _)| *node).ok()?;
         Some(&files.distinct[files.nodes[at].1 as usize])
     }
@@ -47,13 +47,13 @@ impl Shape {
     /// Whether any node has outputs.
     #[doc(hidden)]
     pub fn has_outputs(&self) -> bool {
-        self.files.as_ref().is_some_and(|files| files.has_outputs)
+        self.root.files.as_ref().is_some_and(|files| files.has_outputs)
     }
 
     /// Whether any node has inputs or outputs.
     #[doc(hidden)]
     pub fn uses_store(&self) -> bool {
-        self.files.as_ref().is_some_and(|files| !files.nodes.is_empty())
+        self.root.files.as_ref().is_some_and(|files| files.has_outputs || !files.nodes.is_empty())
     }
 
     /// Whether the node declares outputs.
@@ -62,9 +62,9 @@ impl Shape {
         self.files(node).is_some_and(|files| !files.outputs.is_empty())
     }
 
-    /// The nodes that have inputs or outputs, in order.
+    /// The submitted nodes that have inputs or outputs, in order.
     pub(crate) fn nodes_with_files(&self) -> impl Iterator<Item = (NodeNo, Arc<NodeFiles>)> {
-        let all = self.files.iter().flat_map(|files| files.nodes.iter().map(move |node| (files, node)));
+        let all = self.root.files.iter().flat_map(|files| files.nodes.iter().map(move |node| (files, node)));
         all.map(|(files, (node, at))| (*node, Arc::clone(&files.distinct[*at as usize])))
     }
 
@@ -77,7 +77,7 @@ impl Shape {
     pub(super) fn file_support_of(&self, kind: &Kind) -> FileSupport {
         if kind.uses_store {
             FileSupport::Store
-        } else if self.bundle().is_some() && self.tool_names[kind.tool as usize].as_str() == SHELL_TOOL {
+        } else if self.bundle().is_some() && self.tool_name_of(kind).as_str() == SHELL_TOOL {
             FileSupport::Bundle
         } else {
             FileSupport::None

@@ -3,13 +3,13 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use antfarm_model::{ForEach, Labels, Name, NodeDefinition, Span, WallTime, When};
+use antfarm_model::{Args, ForEach, Labels, Name, NodeDefinition, Span, WallTime, When};
 
 /// A node's properties other than its name, arguments and dependencies.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Kind {
-    /// The index of the node's tool in the graph's tool list.
-    pub(super) tool: u32,
+    /// The index of the node's tool in the graph's tool list, or the name that a node without a tool shows.
+    pub(super) tool: Result<u32, Name>,
     pub(super) deadline: Option<WallTime>,
     pub(super) not_before: Option<WallTime>,
     pub(super) timeout: Option<Span>,
@@ -33,10 +33,19 @@ pub(crate) struct Anchor {
     pub(crate) retried_at: Option<WallTime>,
     /// Deadlines up to this time were waived after a restore.
     pub(crate) waived_until: Option<WallTime>,
+    /// For the nodes of a child, its start, which replaces the submission.
+    pub(crate) child_started_at: Option<WallTime>,
 }
 
 impl Kind {
-    pub(super) fn new(tool: u32, node: &NodeDefinition) -> Self {
+    /// The kind of a number without a node, such as one of a discarded child.
+    pub(super) fn absent() -> Self {
+        let name = Name::new("absent").expect("a valid name");
+        let args = Args { json: "null".into(), references: Vec::new() };
+        Self::new(Err(name.clone()), &NodeDefinition::new(name.clone(), name, args))
+    }
+
+    pub(super) fn new(tool: Result<u32, Name>, node: &NodeDefinition) -> Self {
         Self {
             tool,
             deadline: node.deadline,
@@ -65,14 +74,18 @@ impl Kind {
     /// deadline that has passed.
     pub(super) fn deadline_from(&self, anchor: Anchor) -> Option<WallTime> {
         let deadline = match self.relative_deadline {
-            Some(span) => Some(anchor.retried_at.unwrap_or(anchor.submitted_at).plus(span)),
+            Some(span) => {
+                Some(anchor.retried_at.max(anchor.child_started_at).unwrap_or(anchor.submitted_at).plus(span))
+            }
             None => self.deadline.filter(|deadline| anchor.retried_at.is_none_or(|retried_at| *deadline > retried_at)),
         };
         deadline.filter(|deadline| anchor.waived_until.is_none_or(|until| *deadline > until))
     }
 
     pub(super) fn not_before_from(&self, anchor: Anchor) -> Option<WallTime> {
-        self.relative_not_before.map(|span| anchor.submitted_at.plus(span)).or(self.not_before)
+        self.relative_not_before
+            .map(|span| anchor.child_started_at.unwrap_or(anchor.submitted_at).plus(span))
+            .or(self.not_before)
     }
 }
 

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use antfarm_model::{GraphDefinition, Labels, Name, NodeNo, WallTime};
 
 use super::builder::Builder;
-use super::{FileSupport, GraphSpec, Shape, ToolUse};
+use super::{Anchor, Children, FileSupport, GraphSpec, Shape, ToolUse};
 
 /// A [`Shape`] without its tool settings, which are copied from the state at submission.
 #[derive(Debug)]
@@ -18,12 +18,22 @@ pub(crate) type QueueKey = (u32, Option<Name>, Option<Arc<Labels>>, FileSupport,
 impl Outline {
     /// Compiles a validated graph. O(n log n) in nodes and dependencies.
     pub(crate) fn new(graph: GraphDefinition) -> Self {
-        let GraphDefinition { id, on_failure, on_deadline, max_parallel, bundle, nodes } = graph;
-        let mut builder = Builder::new(GraphSpec { id, on_failure, on_deadline }, nodes.len(), max_parallel, bundle);
+        let mut builder = Builder::new(&graph, 0, 0);
+        let GraphDefinition { id, on_failure, on_deadline, on_cancel, max_parallel, nodes, .. } = graph;
         for node in nodes {
             builder.add(&node);
         }
-        Self(builder.finish())
+        let (root, tool_names) = builder.finish();
+        Self(Shape {
+            graph: GraphSpec { id, on_failure, on_deadline },
+            tools: Vec::new(),
+            tool_names,
+            max_parallel,
+            on_cancel,
+            anchor: Anchor::default(),
+            root: Arc::new(root),
+            children: Children::default(),
+        })
     }
 
     /// The shape, whose tool settings are still empty.
@@ -33,13 +43,14 @@ impl Outline {
 
     /// The number of a node's `Kind`.
     pub(crate) fn kind_of(&self, node: NodeNo) -> u32 {
-        self.0.kind_of[node.0 as usize]
+        self.0.root.kind_of[node.0 as usize]
     }
 
     /// The ready-queue bucket for the nodes that share the `Kind` at index `kind`.
     pub(crate) fn queue_of(&self, kind: u32) -> QueueKey {
-        let kind = &self.0.kinds[kind as usize];
-        (kind.tool, kind.pin.clone(), kind.requires.clone(), self.0.file_support_of(kind), kind.deadline)
+        let kind = &self.0.root.kinds[kind as usize];
+        let tool = *kind.tool.as_ref().expect("only a node with a tool is ready on submission");
+        (tool, kind.pin.clone(), kind.requires.clone(), self.0.file_support_of(kind), kind.deadline)
     }
 
     /// Completes the shape. `tool` looks up each tool's settings by name. O(tools).

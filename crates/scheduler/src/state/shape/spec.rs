@@ -2,16 +2,17 @@
 
 use std::collections::BTreeMap;
 
-use antfarm_model::{Args, Control, Dependency, Name, NodeDefinition, NodeNo, Reference, Span, WallTime};
+use antfarm_model::{Args, Control, Dependency, Name, NodeDefinition, NodeFiles, NodeNo, Reference, Span, WallTime};
 
-use super::Shape;
 use super::files::producers;
 use super::packed::PackedReference;
+use super::{Part, Shape};
 
 /// A node as it was submitted. Cheap to make and to copy: it borrows everything from its [`Shape`].
 #[derive(Debug, Clone, Copy)]
 pub struct NodeSpec<'a> {
     shape: &'a Shape,
+    part: &'a Part,
     no: NodeNo,
     /// The name, unique in its graph.
     pub id: &'a str,
@@ -33,14 +34,16 @@ pub struct NodeSpec<'a> {
 
 impl<'a> NodeSpec<'a> {
     pub(super) fn new(shape: &'a Shape, no: NodeNo) -> Self {
-        let kind = shape.kind(no);
+        let (part, row) = shape.locate(no);
+        let kind = part.kind(no);
         Self {
             shape,
+            part,
             no,
-            id: shape.names.get(no.0 as usize),
-            tool: &shape.tool_names[kind.tool as usize],
-            deadline: kind.deadline_from(shape.anchor),
-            not_before: kind.not_before_from(shape.anchor),
+            id: part.names.get(row),
+            tool: shape.tool_name_of(kind),
+            deadline: shape.deadline(no),
+            not_before: kind.not_before_from(shape.anchor_of(no)),
             timeout: kind.timeout,
             retries: kind.retries,
             pin: kind.pin.as_ref(),
@@ -60,27 +63,27 @@ impl<'a> NodeSpec<'a> {
 
     /// The arguments as JSON text, with `null` in place of each reference.
     pub fn json(&self) -> &'a str {
-        self.shape.args.get(self.no.0 as usize)
+        self.part.args.get(self.part.row(self.no))
     }
 
     /// The references in the arguments, in order of position.
     pub fn references(&self) -> impl ExactSizeIterator<Item = Reference> + use<'a> {
         let spec = *self;
-        self.shape.references.get(self.no.0 as usize).iter().map(move |packed| spec.unpack(packed))
+        self.part.references.get(self.part.row(self.no)).iter().map(move |packed| spec.unpack(packed))
     }
 
     pub(crate) fn reference(&self, number: usize) -> Option<Reference> {
-        self.shape.references.get(self.no.0 as usize).get(number).map(|packed| self.unpack(packed))
+        self.part.references.get(self.part.row(self.no)).get(number).map(|packed| self.unpack(packed))
     }
 
     fn unpack(&self, packed: &PackedReference) -> Reference {
-        let pointer = packed.pointer.index().map(|row| self.shape.pointers[row as usize].clone());
+        let pointer = packed.pointer.index().map(|row| self.part.pointers[row as usize].clone());
         Reference { at: packed.at, of: packed.of.into(), pointer }
     }
 
     /// The dependencies that must succeed first but whose results are not used.
     pub fn after(&self) -> impl ExactSizeIterator<Item = Dependency> + use<'a> {
-        self.shape.after.get(self.no.0 as usize).iter().copied().map(Dependency::from)
+        self.part.after.get(self.part.row(self.no)).iter().copied().map(Dependency::from)
     }
 
     /// The distinct dependencies in order: `after`, references, inputs, and the source of a `for_each` list.
@@ -90,9 +93,7 @@ impl<'a> NodeSpec<'a> {
 
     /// The distinct dependencies, each with whether its result or its outputs are needed.
     pub(crate) fn dependencies(&self) -> BTreeMap<Dependency, bool> {
-        let list = self.shape.control(self.no).and_then(Control::list_source);
-        let references = self.references().map(|reference| reference.of);
-        dependencies_of(self.after(), references.chain(list).chain(producers(self.shape.files(self.no))))
+        self.part.dependencies_of(self.no, self.shape.files(self.no))
     }
 
     /// Rebuilds the node for a snapshot, without its `Control`, its labels and its files.
@@ -103,12 +104,17 @@ impl<'a> NodeSpec<'a> {
     }
 }
 
-/// Merges `after` and the references into distinct dependencies, each with whether its result is needed.
-pub(super) fn dependencies_of(
-    after: impl Iterator<Item = Dependency>,
-    references: impl Iterator<Item = Dependency>,
-) -> BTreeMap<Dependency, bool> {
-    after.map(|of| (of, false)).chain(references.map(|of| (of, true))).collect()
+impl Part {
+    /// A node's distinct dependencies, each with whether its result or its outputs are needed. A producer outside the
+    /// part is not among them, because the child's parent has waited for it.
+    pub(super) fn dependencies_of(&self, node: NodeNo, files: Option<&NodeFiles>) -> BTreeMap<Dependency, bool> {
+        let after = self.after.get(self.row(node)).iter().map(|of| (Dependency::from(*of), false));
+        let references = self.references.get(self.row(node)).iter().map(|packed| Dependency::from(packed.of));
+        let list = self.controls.get(&node).and_then(Control::list_source);
+        let sources = self.options.get(&node).into_iter().flat_map(|options| options.sources());
+        let needed = references.chain(list).chain(producers(files)).chain(sources);
+        after.chain(needed.filter(|of| of.node.0 >= self.first).map(|of| (of, true))).collect()
+    }
 }
 
 #[cfg(test)]
@@ -157,7 +163,8 @@ mod tests {
         assert!(dependencies.eq([0, 2, 2, 1]));
         let positions = [(0, 2), (0, 3), (3, 0)].map(|(node, index)| shape.position(NodeNo(node), index));
         assert_eq!(positions, [Some(2), None, Some(5)]);
-        let with_deadline: Vec<&[NodeNo]> = shape.deadlines().map(|(kind, _)| shape.with_deadline(kind)).collect();
+        let with_deadline: Vec<&[NodeNo]> =
+            shape.root.deadlines(shape.anchor).map(|(kind, _)| shape.with_deadline(kind)).collect();
         assert_eq!(with_deadline, [&[NodeNo(0)][..], &[NodeNo(3)][..]], "an array is a kind of its own");
     }
 

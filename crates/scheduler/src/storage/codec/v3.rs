@@ -2,6 +2,7 @@
 
 mod drill;
 pub(super) mod files;
+pub(super) mod flow;
 pub(super) mod instance;
 mod request;
 mod restore;
@@ -22,7 +23,7 @@ use crate::storage::snapshot::{Record, SchedulesRecord, WorkflowRecord};
 /// A pattern that matches the commands added after version 2. List a new command here, and add its stored form below.
 macro_rules! commands_after_v2 {
     () => {
-        Command::Request(_) | Command::Restore(_) | Command::DefineTool(_) | Command::Files(_)
+        Command::Request(_) | Command::Restore(_) | Command::DefineTool(_) | Command::Files(_) | Command::Flow(_)
     };
 }
 pub(super) use commands_after_v2;
@@ -56,6 +57,7 @@ enum CommandV3 {
         outcome: DrillOutcomeV2,
         results: Vec<drill::DrillResultV3>,
     },
+    Flow(Box<flow::FlowCommandV3>),
 }
 
 impl Frozen<Command> for CommandV3 {
@@ -88,6 +90,7 @@ impl Frozen<Command> for CommandV3 {
             Command::Drill(DrillCommand::Report { id, outcome, results }) => {
                 Self::ReportDrill { id: id.0, outcome: Frozen::freeze(outcome), results: Frozen::freeze(results) }
             }
+            Command::Flow(command) => Self::Flow(Frozen::freeze(command)),
             older => Self::V2(CommandV2::freeze(older)),
         }
     }
@@ -95,6 +98,7 @@ impl Frozen<Command> for CommandV3 {
     fn thaw(self) -> Command {
         match self {
             Self::V2(older) => older.thaw(),
+            Self::Flow(command) => Command::Flow(command.thaw()),
             Self::ReportDrill { id, outcome, results } => {
                 Command::Drill(DrillCommand::Report { id: id.thaw(), outcome: outcome.thaw(), results: results.thaw() })
             }
@@ -132,6 +136,8 @@ pub(super) enum RecordV3 {
     NodeFiles(Vec<(u32, Box<files::NodeFilesV3>)>),
     Schedule { record: Box<ScheduleRecordV2>, bundle: Option<[u8; 32]> },
     DrillHistory(Box<drill::DrillHistoryV3>),
+    Flow(flow::FlowRecordV3),
+    Gates(Vec<flow::GateV3>),
 }
 
 impl Frozen<Record> for RecordV3 {
@@ -154,6 +160,8 @@ impl Frozen<Record> for RecordV3 {
                 Self::Schedule { record: Box::new(Frozen::freeze(&older)), bundle: Frozen::freeze(&record.bundle) }
             }
             Record::DrillHistory(history) => Self::DrillHistory(Frozen::freeze(history)),
+            Record::Workflow(WorkflowRecord::Flow(record)) => Self::Flow(Frozen::freeze(record)),
+            Record::Workflow(WorkflowRecord::Gates(gates)) => Self::Gates(Frozen::freeze(gates)),
             older => unreachable!("{older:?} is not a record of format version 3"),
         }
     }
@@ -164,6 +172,8 @@ impl Frozen<Record> for RecordV3 {
             Self::RestoredGraph(record) => Record::Workflow(WorkflowRecord::Restored(record.thaw())),
             Self::Requests(record) => Record::Requests(record.thaw()),
             Self::DrillHistory(history) => Record::DrillHistory(history.thaw()),
+            Self::Flow(record) => Record::Workflow(WorkflowRecord::Flow(record.thaw())),
+            Self::Gates(gates) => Record::Workflow(WorkflowRecord::Gates(gates.thaw())),
             Self::ItemKeys => Record::Workflow(WorkflowRecord::ItemKeys),
             Self::Files(record) => Record::Files(record.thaw()),
             Self::GraphBundle(digest) => Record::Workflow(WorkflowRecord::Bundle(digest.thaw())),

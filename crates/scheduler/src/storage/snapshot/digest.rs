@@ -6,6 +6,7 @@ use sha2::{Digest, Sha256};
 
 use super::additions::SchedulesRecord;
 use super::backlog::BacklogRecord;
+use super::flow::{FlowRecord, StoredChild};
 use super::graph::{GraphHead, WorkflowRecord, node_records};
 use super::{Record, leading_records};
 use crate::collections::Chunked;
@@ -42,6 +43,14 @@ fn add_graph(hash: &mut Sha256, graph: &GraphRecord) {
     add_instances(hash, &graph.instances);
     WorkflowRecord::of_head(graph).for_each(|record| add_record(hash, &Record::Workflow(record)));
     WorkflowRecord::restored(graph).for_each(|record| add_record(hash, &record));
+    FlowRecord::of_requests(graph).for_each(|record| add_record(hash, &record.into()));
+    let of_record = |record: FlowRecord| sha256(&codec::encode_record(&record.into()));
+    let children = graph
+        .shape
+        .slots()
+        .digests(|chunk| of_record(FlowRecord::Children(chunk.iter().map(StoredChild::from).collect())));
+    let progress = graph.children.digests(|chunk| of_record(FlowRecord::Progress(chunk.to_vec())));
+    children.chain(progress).for_each(|digest| hash.update(digest));
     for (node, instances) in graph.expanded.iter() {
         hash.update(node.0.to_le_bytes());
         add_instances(hash, instances);

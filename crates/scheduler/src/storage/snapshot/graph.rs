@@ -8,6 +8,7 @@ use antfarm_model::{
     NodeNo, OnDeadline, OnFailure, WallTime, label_bytes,
 };
 
+use super::flow::FlowRecord;
 use super::{Record, Records, concat};
 use crate::collections::{Chunked, SharedMap};
 use crate::state::{
@@ -46,6 +47,7 @@ pub(crate) enum WorkflowRecord {
     Restored(RestoredRecord),
     Bundle(ContentDigest),
     Files(Vec<(NodeNo, Arc<NodeFiles>)>),
+    Flow(FlowRecord),
 }
 
 impl WorkflowRecord {
@@ -72,6 +74,7 @@ pub(super) fn graph_records(graph: &GraphRecord) -> Records<'_> {
         Box::new(pieces(graph.instances.iter().cloned(), size_of_instance).map(Record::Instances)),
         Box::new(WorkflowRecord::of_head(graph).chain(expanded).chain(gates).map(Record::Workflow)),
         Box::new(WorkflowRecord::restored(graph)),
+        Box::new(FlowRecord::of_children(graph).chain(FlowRecord::of_requests(graph)).map(Record::from)),
         Box::new(std::iter::once(Record::GraphEnd)),
     ])
 }
@@ -82,8 +85,11 @@ pub(super) fn node_records(shape: &Shape) -> impl Iterator<Item = Record> + Send
     let requires = pieces(shape.requirements(), |(_, labels)| label_bytes(labels)).map(WorkflowRecord::Requires);
     let added = controls.chain(shape.max_parallel().map(WorkflowRecord::MaxParallel)).chain(requires);
     let files = pieces(shape.nodes_with_files(), |(_, files)| files_bytes(files)).map(WorkflowRecord::Files);
-    let added = added.chain(shape.bundle().map(WorkflowRecord::Bundle)).chain(files);
-    pieces(shape.nodes().map(|(_, spec)| spec.to_node()), size_of_node)
+    let added = added
+        .chain(shape.bundle().map(WorkflowRecord::Bundle))
+        .chain(files)
+        .chain(FlowRecord::of_shape(shape).map(WorkflowRecord::Flow));
+    pieces(shape.nodes().take(shape.submitted_count()).map(|(_, spec)| spec.to_node()), size_of_node)
         .map(Record::Nodes)
         .chain(added.map(Record::Workflow))
 }
@@ -108,7 +114,7 @@ impl GraphHead {
 }
 
 /// Groups elements into non-empty batches of about [`RECORD_BYTES`].
-fn pieces<T>(all: impl Iterator<Item = T>, size: fn(&T) -> usize) -> impl Iterator<Item = Vec<T>> {
+pub(super) fn pieces<T>(all: impl Iterator<Item = T>, size: fn(&T) -> usize) -> impl Iterator<Item = Vec<T>> {
     let mut all = all.peekable();
     std::iter::from_fn(move || {
         let first = all.next()?;
@@ -147,6 +153,7 @@ pub(super) struct GraphBody {
     restored: Vec<RestoredRecord>,
     bundle: Option<ContentDigest>,
     files: Vec<(NodeNo, Arc<NodeFiles>)>,
+    flow: Vec<FlowRecord>,
 }
 
 impl GraphBody {
@@ -164,6 +171,7 @@ impl GraphBody {
             }
             WorkflowRecord::Bundle(digest) => self.bundle = Some(digest),
             WorkflowRecord::Files(files) => self.files.extend(files),
+            WorkflowRecord::Flow(record) => self.flow.push(record),
             WorkflowRecord::Restored(record) => self.restored.push(record),
             WorkflowRecord::Gates(gates) => gates.into_iter().for_each(|gate| self.gates.push(gate)),
         }
@@ -174,11 +182,12 @@ impl GraphBody {
         let Self { nodes, progress, instances, controls, constraints, retried, expanded, gates, item_keys, .. } = self;
         let (restored, waived_until) = RestoredGraph::load(self.restored);
         let GraphHead { id, on_failure, on_deadline, .. } = head;
-        let graph = GraphDefinition { id, on_failure, on_deadline, max_parallel: None, bundle: self.bundle, nodes };
+        let graph = GraphDefinition { on_failure, on_deadline, bundle: self.bundle, ..GraphDefinition::new(id, nodes) };
         let mut graph = graph.with(controls, constraints).ok()?;
         for (node, files) in self.files {
             graph.nodes.get_mut(node.0 as usize)?.files = Some(files);
         }
+        FlowRecord::define(&self.flow, &mut graph)?;
         let mut uses = BTreeMap::new();
         for tool in head.tools {
             uses.insert(core.tools.get(&tool.tool)?.name.as_str(), tool);
@@ -189,11 +198,8 @@ impl GraphBody {
             submitted_at: head.submitted_at,
             retried_at: retried.map(|(_, at)| at),
             waived_until,
+            child_started_at: None,
         });
-        let fits = progress.len() == shape.node_count()
-            && instances.len() == shape.instance_count() as usize
-            && gates.len() == if shape.has_conditions() { shape.node_count() } else { 0 }
-            && expanded.keys().all(|node| shape.node(*node).is_some() && shape.expands(*node));
         let mut record = GraphRecord {
             no: head.no,
             submitted_at: head.submitted_at,
@@ -203,12 +209,15 @@ impl GraphBody {
             stopped_by: head.stopped_by,
             checkpoint: Checkpoint::default(),
             results: ResultIndex::default(),
-            shape: fits.then(|| Arc::new(shape))?,
+            shape: Arc::new(shape),
             counts: Counts::default(),
             progress,
             instances,
             expanded: SharedMap::default(),
             gates,
+            children: Chunked::default(),
+            answers: SharedMap::default(),
+            cleaning_up: false,
             run: retried.map_or(1, |(run, _)| run),
             item_keys,
             restored,
@@ -219,9 +228,18 @@ impl GraphBody {
         for (node, instances) in expanded {
             record.expanded.insert(node, instances);
         }
+        FlowRecord::load(self.flow, &mut record)?;
+        fits_its_shape(&record).then_some(())?;
         let mut counts = Counts::default();
         record.each_instance().for_each(|(_, instance)| counts.add(instance.state, 1));
         (record.counts, record.results) = (counts, ResultIndex::of(&record));
         (counts == head.counts).then_some(record)
     }
+}
+
+fn fits_its_shape(GraphRecord { shape, progress, instances, gates, expanded, .. }: &GraphRecord) -> bool {
+    progress.len() == shape.node_count()
+        && instances.len() == shape.instance_count() as usize
+        && gates.len() == if shape.has_conditions() { shape.node_count() } else { 0 }
+        && expanded.iter().all(|(node, _)| shape.expands(*node))
 }

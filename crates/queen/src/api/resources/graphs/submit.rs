@@ -195,7 +195,7 @@ pub(crate) fn read(
         Ok((graph, about_text)) if uses_only(&graph, known) || was_removed(&graph) => {
             let bytes = GraphSource::encode_graph(&graph);
             let demand = Demand::of_graph(&graph, bytes.len());
-            let run_node = graph.nodes.iter().find(|node| node.tool.as_str() == SHELL_TOOL);
+            let run_node = graph.nodes.iter().find(|node| node.runs_shell());
             let run_node = run_node.map(|node| node.id.clone());
             let mut requirements = BTreeMap::new();
             for node in &graph.nodes {
@@ -226,7 +226,7 @@ pub(crate) fn read(
 }
 
 fn uses_only(graph: &GraphDefinition, known: &[String]) -> bool {
-    graph.nodes.iter().all(|node| is_known(node.tool.as_str(), known))
+    graph.nodes.iter().flat_map(antfarm_model::NodeDefinition::tools).all(|tool| is_known(tool.as_str(), known))
 }
 
 /// Whether `tool` is in `known`, which must be sorted. The shell tool is always accepted here, because `apply` checks
@@ -236,10 +236,10 @@ fn is_known(tool: &str, known: &[String]) -> bool {
 }
 
 pub(crate) fn unknown_tools_in_graph(graph: &GraphDefinition, known: &[String]) -> Vec<Fault> {
-    let unknown = graph.nodes.iter().filter(|node| !is_known(node.tool.as_str(), known));
-    unknown
+    let used = graph.nodes.iter().flat_map(|node| node.tools().iter().map(move |tool| (node, tool)));
+    used.filter(|(_, tool)| !is_known(tool.as_str(), known))
         .take(document::MAX_FAULTS)
-        .map(|node| unknown_tool_error(node.id.as_str(), None, node.tool.as_str(), known))
+        .map(|(node, tool)| unknown_tool_error(node.id.as_str(), None, tool.as_str(), known))
         .collect()
 }
 
@@ -247,6 +247,10 @@ pub(crate) fn unknown_tools_in_graph(graph: &GraphDefinition, known: &[String]) 
 pub(crate) fn unknown_tools_in_tree(tree: &Tree<'_>, known: &[String]) -> Vec<Fault> {
     let mut errors = Vec::new();
     for (id, node) in entries(tree).filter(|(key, _)| *key == "nodes").flat_map(|(_, nodes)| entries(nodes)) {
+        for (_, graph) in entries(node).filter(|(key, _)| *key == "graph") {
+            let inner = unknown_tools_in_tree(graph, known).into_iter().take(document::MAX_FAULTS - errors.len());
+            errors.extend(inner.map(|error| Fault { path: format!("nodes.{id}.graph.{}", error.path), ..error }));
+        }
         for (_, tool) in entries(node).filter(|(key, _)| *key == "tool") {
             if let Value::String(name) = &tool.value
                 && !is_known(name, known)

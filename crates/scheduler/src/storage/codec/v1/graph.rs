@@ -14,7 +14,7 @@ frozen! {
         on_deadline: OnDeadlineV1,
         nodes: Vec<NodeV1>,
     }
-    apart max_parallel, bundle;
+    apart max_parallel, bundle, on_cancel, result;
 }
 
 impl GraphV1 {
@@ -39,7 +39,7 @@ frozen! {
         pin: Option<Name>,
         array: Option<u32>,
     }
-    apart placeholders, when, relative_deadline, relative_not_before, requires, for_each, files;
+    apart placeholders, when, relative_deadline, relative_not_before, requires, for_each, files, options;
 }
 
 frozen! { enum OnFailureV1 for OnFailure { FailGraph, Continue } }

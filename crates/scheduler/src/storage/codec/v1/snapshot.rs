@@ -157,7 +157,7 @@ frozen! {
 }
 
 frozen! { struct NodeProgressV1 for NodeProgress { unresolved: u32, unsettled: u32, skipped: bool } }
-frozen! { struct InstanceV1 for Instance { state: InstanceStateV1, history: Option<Box<HistoryV1>> } except masked }
+frozen! { struct InstanceV1 for Instance { state: InstanceStateV1, history: Option<Box<HistoryV1>> } except masked, stage }
 frozen! { struct HistoryV1 for History { attempts: AttemptHistoryV1 } except outputs }
 
 frozen! {

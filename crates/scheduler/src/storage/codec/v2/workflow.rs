@@ -46,7 +46,7 @@ frozen! { enum WhenV2 for When { Success, Failure, Always } }
 frozen! { enum ForEachV2 for ForEach { List(items: Vec<Arc<str>>), Result { of: DependencyV1, pointer: Arc<str> } } }
 frozen! { struct PlaceholderV2 for Placeholder { at: u32, variable: VariableV2, pointer: Arc<str> } }
 frozen! { enum VariableV2 for Variable { Item, Failures } }
-frozen! { struct GateV2 for Gate { pending: u32, failures: Vec<(u32, u32)> } }
+frozen! { struct GateV2 for Gate { pending: u32, failures: Vec<(u32, u32)> } except condition }
 frozen! { struct RetryV2 for Retry { graph: u64, run: u32, from: Option<u32>, repeat_irrevocable: bool } }
 
 frozen! {
@@ -59,4 +59,5 @@ frozen! {
         Requires(requires: Vec<(u32, Box<LabelsV2>)>),
     }
     except WorkflowRecord::ItemKeys | WorkflowRecord::Restored(_) | WorkflowRecord::Bundle(_) | WorkflowRecord::Files(_)
+        | WorkflowRecord::Flow(_)
 }

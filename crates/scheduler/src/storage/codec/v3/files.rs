@@ -101,11 +101,9 @@ pub(in crate::storage) struct GraphFilesV3 {
 }
 
 impl GraphFilesV3 {
-    /// The stored form of the graph's files; `None` if it has none.
-    pub(in crate::storage) fn of(graph: &GraphDefinition) -> Option<Self> {
+    pub(in crate::storage) fn of(graph: &GraphDefinition) -> Self {
         let nodes = graph.numbered().filter_map(|(no, node)| Some((no.0, Frozen::freeze(node.files.as_ref()?))));
-        let files = Self { bundle: graph.bundle.map(|digest| digest.0), nodes: nodes.collect() };
-        (files.bundle.is_some() || !files.nodes.is_empty()).then_some(files)
+        Self { bundle: graph.bundle.map(|digest| digest.0), nodes: nodes.collect() }
     }
 
     /// Adds the files to their graph. Returns `None` if they name a node that it does not have.

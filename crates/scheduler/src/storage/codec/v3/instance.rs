@@ -8,7 +8,14 @@ use crate::storage::codec::frozen::{Frozen, frozen, unwrapped};
 use crate::storage::codec::v1::snapshot::{AttemptTimesV1, DecidedV1, InstanceStateV1, OpenAttemptV1};
 use crate::storage::codec::v1::values::{FailureKindV1, RejectReasonV1};
 
-frozen! { struct InstanceV3 for Instance { state: InstanceStateV1, history: Option<Box<HistoryV3>>, masked: bool } }
+frozen! {
+    struct InstanceV3 for Instance {
+        state: InstanceStateV1,
+        history: Option<Box<HistoryV3>>,
+        masked: bool,
+        stage: super::flow::StageV3,
+    }
+}
 frozen! { struct HistoryV3 for History { attempts: AttemptHistoryV3, outputs: Option<Box<OutputsV3>> } }
 
 frozen! {

@@ -1,0 +1,191 @@
+//! The node fields of feature level 3: conditions, sub-graphs, approvals and optional nodes.
+
+use std::sync::Arc;
+
+use crate::{Backoff, Dependency, ForEach, GraphDefinition, Name, NodeDefinition, NodeNo};
+
+/// What `graph cancel` does unless the request chooses.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub enum OnCancel {
+    /// Nothing more starts.
+    #[default]
+    Stop,
+    /// The nodes with `when: always` still run.
+    Cleanup,
+}
+
+/// The fields that few nodes set. A node has this value only if one of them differs from its default.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct NodeOptions {
+    /// A text for people.
+    pub description: Option<Arc<str>>,
+    /// Replaces the manifest's backoff.
+    pub backoff: Option<Backoff>,
+    /// Whether the graph continues as if the result were `null` when the node fails or expires.
+    pub optional: bool,
+    /// `when: none_failed`. The released [`When`](crate::When) cannot grow, so the node then has `When::Always`.
+    pub none_failed: bool,
+    /// The node's `if`.
+    pub condition: Option<NodeCondition>,
+    /// What the node does instead of calling a tool.
+    pub action: Option<Action>,
+}
+
+/// A CEL expression with everything that it reads.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct NodeCondition {
+    /// The expression.
+    pub text: Arc<str>,
+    /// The nodes whose results it reads. The node depends on each of them.
+    pub results: Vec<(Name, NodeNo)>,
+    /// The parameters that it reads, with their values as JSON.
+    pub params: Vec<(Arc<str>, Arc<str>)>,
+    /// Whether it is evaluated for each item, instead of once for the node.
+    pub uses_item: bool,
+}
+
+/// The work of a node that no forager runs.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Action {
+    /// Waits for an answer.
+    Approval(Approval),
+    /// Runs a child graph for each instance.
+    Graph(SubGraph),
+}
+
+/// A node's `approval`.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Approval {
+    /// The question.
+    pub prompt: Arc<str>,
+    /// The names of the tokens that may answer. If there are none, any token with the route's role may.
+    pub tokens: Vec<Name>,
+}
+
+/// A node's `graph`. The leader compiles it for each instance, once the arguments are known.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct SubGraph {
+    /// The graph document as JSON, with its parameters not substituted.
+    pub document: Arc<str>,
+    /// The tools that its nodes call, at any depth.
+    pub tools: Vec<Name>,
+    /// The node's `inputs`: the nodes outside whose files the sub-graph's nodes may take. In a compiled child they
+    /// are numbered after its own nodes.
+    pub imports: Vec<(Name, NodeNo)>,
+    /// Whether any of its nodes has inputs or outputs, at any depth.
+    pub uses_store: bool,
+}
+
+impl SubGraph {
+    /// How deep sub-graphs may nest. An idempotency key has room for this many items.
+    pub const MAX_DEPTH: usize = 5;
+    /// The most nodes that one sub-graph lists. A child is added in one log entry.
+    pub const MAX_NODES: usize = 2_000;
+    /// The most children that a graph has, at all depths.
+    pub const MAX_CHILDREN: usize = 100_000;
+    /// The most bytes that a graph's compiled children take together.
+    pub const MAX_TOTAL_BYTES: usize = 256 << 20;
+}
+
+impl Action {
+    /// The name that such a node shows as its tool. It has no manifest.
+    pub const fn tool(&self) -> &'static str {
+        match self {
+            Self::Approval(_) => "antfarm.approval",
+            Self::Graph(_) => "antfarm.graph",
+        }
+    }
+}
+
+impl NodeOptions {
+    /// The node's `graph`.
+    pub fn sub_graph(&self) -> Option<&SubGraph> {
+        if let Some(Action::Graph(graph)) = &self.action { Some(graph) } else { None }
+    }
+
+    /// The node's `approval`.
+    pub fn approval(&self) -> Option<&Approval> {
+        if let Some(Action::Approval(approval)) = &self.action { Some(approval) } else { None }
+    }
+
+    /// Whether the node has an `if` that reads `item`.
+    pub fn filters_items(&self) -> bool {
+        self.condition.as_ref().is_some_and(|condition| condition.uses_item)
+    }
+
+    /// The nodes whose results the condition reads, and those whose files the sub-graph may take.
+    pub fn sources(&self) -> impl Iterator<Item = Dependency> {
+        let results = self.condition.iter().flat_map(|condition| &condition.results);
+        let imports = self.sub_graph().into_iter().flat_map(|graph| &graph.imports);
+        results.chain(imports).map(|(_, node)| Dependency { node: *node, index: None })
+    }
+
+    /// An upper bound on the stored size in bytes, which also approximates the size in memory.
+    pub fn bytes(&self) -> usize {
+        const OVERHEAD: usize = 48;
+        let mut texts: Vec<&str> = self.description.as_deref().into_iter().collect();
+        if let Some(NodeCondition { text, results, params, .. }) = &self.condition {
+            texts.extend(results.iter().map(|(name, _)| name.as_str()).chain([&**text]));
+            texts.extend(params.iter().flat_map(|(name, value)| [&**name, &**value]));
+        }
+        match &self.action {
+            Some(Action::Approval(Approval { prompt, tokens })) => {
+                texts.extend(tokens.iter().map(Name::as_str).chain([&**prompt]));
+            }
+            Some(Action::Graph(SubGraph { document, tools, imports, .. })) => {
+                let names = tools.iter().chain(imports.iter().map(|(name, _)| name));
+                texts.extend(names.map(Name::as_str).chain([&**document]));
+            }
+            None => {}
+        }
+        size_of::<Self>() + texts.iter().map(|text| OVERHEAD + text.len()).sum::<usize>()
+    }
+}
+
+impl GraphDefinition {
+    /// Whether the graph uses a field of this module.
+    pub fn has_options(&self) -> bool {
+        self.on_cancel != OnCancel::Stop
+            || self.result.is_some()
+            || self.nodes.iter().any(|node| node.options.is_some())
+    }
+}
+
+impl NodeDefinition {
+    /// The node's `graph`.
+    pub fn sub_graph(&self) -> Option<&SubGraph> {
+        self.options.as_ref()?.sub_graph()
+    }
+
+    /// The tools that need a manifest: the node's own, those of its sub-graph, or none for an approval.
+    pub fn tools(&self) -> &[Name] {
+        match self.options.as_ref().and_then(|options| options.action.as_ref()) {
+            Some(Action::Approval(_)) => &[],
+            Some(Action::Graph(graph)) => &graph.tools,
+            None => std::slice::from_ref(&self.tool),
+        }
+    }
+
+    /// Whether the node, or a node of its sub-graph, has `run`.
+    pub fn runs_shell(&self) -> bool {
+        self.tools().iter().any(|tool| tool.as_str() == crate::SHELL_TOOL)
+    }
+
+    /// Replaces every node number in the node.
+    pub fn renumber(&mut self, number: impl Fn(NodeNo) -> NodeNo) {
+        let change = |node: &mut NodeNo| *node = number(*node);
+        self.args.references.iter_mut().for_each(|reference| change(&mut reference.of.node));
+        self.after.iter_mut().for_each(|of| change(&mut of.node));
+        if let Some(ForEach::Result { of, .. }) = self.for_each.as_deref_mut() {
+            change(&mut of.node);
+        }
+        if let Some(files) = &mut self.files {
+            Arc::make_mut(files).inputs.iter_mut().for_each(|input| change(&mut input.of.node));
+        }
+        let Some(options) = self.options.as_mut().map(Arc::make_mut) else { return };
+        options.condition.iter_mut().flat_map(|condition| &mut condition.results).for_each(|(_, node)| change(node));
+        if let Some(Action::Graph(graph)) = &mut options.action {
+            graph.imports.iter_mut().for_each(|(_, node)| change(node));
+        }
+    }
+}

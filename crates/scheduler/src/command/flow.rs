@@ -1,0 +1,67 @@
+//! The commands about conditions, sub-graphs, approvals and clean-up.
+
+use std::sync::Arc;
+
+use antfarm_model::{GraphNo, NodeNo};
+use serde::{Deserialize, Serialize};
+
+use crate::state::InstanceId;
+
+/// A command that steers a graph. Each `run` is the [run](crate::GraphRecord::run) that the command was made for.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub enum FlowCommand {
+    /// The leader's verdict on an `if`. Refused unless the node or the item waits for one.
+    Verdict {
+        /// The graph.
+        graph: GraphNo,
+        /// The graph's run.
+        run: u32,
+        /// The node.
+        node: NodeNo,
+        /// The instance, if the condition reads `item`.
+        item: Option<u32>,
+        /// The condition's value, or why it has none.
+        verdict: Result<bool, Arc<str>>,
+    },
+    /// Starts the child of an instance. Refused unless the instance waits for that, so a child starts once.
+    StartChild {
+        /// The instance of the node with `graph`.
+        instance: InstanceId,
+        /// The graph's run.
+        run: u32,
+        /// The encoded sub-graph with its parameters substituted, or why there is none.
+        child: Result<Arc<[u8]>, Arc<str>>,
+    },
+    /// Approves or rejects an instance. An identical repeat succeeds and changes nothing.
+    Answer {
+        /// The instance of the node with `approval`.
+        instance: InstanceId,
+        /// The graph's run.
+        run: u32,
+        /// The result as JSON, or `None` to reject.
+        value: Option<Arc<str>>,
+        /// Who answers.
+        by: Arc<str>,
+        /// The reason, which may be empty.
+        why: Arc<str>,
+    },
+    /// Cancels a graph regardless of its `on_cancel`.
+    Cancel {
+        /// The graph.
+        graph: GraphNo,
+        /// Whether the nodes with `when: always` still run. `false` also stops a clean-up that has begun.
+        cleanup: bool,
+    },
+}
+
+impl FlowCommand {
+    /// An upper bound on the command's encoded size in bytes.
+    pub fn size(&self) -> usize {
+        48 + match self {
+            Self::Verdict { verdict: Err(why), .. } | Self::StartChild { child: Err(why), .. } => why.len(),
+            Self::StartChild { child: Ok(encoded), .. } => encoded.len(),
+            Self::Answer { value, by, why, .. } => value.as_deref().map_or(0, str::len) + by.len() + why.len(),
+            Self::Verdict { .. } | Self::Cancel { .. } => 0,
+        }
+    }
+}

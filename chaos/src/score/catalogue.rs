@@ -87,6 +87,11 @@ pub(super) const CASES: [Case; Bug::ALL.len()] = [
     sim(Bug::SweepDeletesOpenUpload, 100),
     sim(Bug::EmptyQueenVotes, 100),
     sim(Bug::ConcurrentRepairs, 300),
+    sim(Bug::VerdictSurvivesRetry, 100),
+    sim(Bug::ItemHaltsOthers, 100),
+    sim(Bug::OptionalFailureCounts, 100),
+    sim(Bug::AnswerSurvivesRetry, 100),
+    sim(Bug::CleanupRunsHandlers, 100),
 ];
 
 /// The planted bugs that a second test layer must catch too.

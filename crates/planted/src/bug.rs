@@ -150,6 +150,16 @@ bugs! {
         "S19: a queen that lost its disk never votes under its old identity";
     58 ConcurrentRepairs: "A repair starts while another one is unfinished.",
         "S43: repairs run one at a time";
+    59 VerdictSurvivesRetry: "A retry keeps the verdict of an `if` whose inputs it computes again.",
+        "S44: a node runs exactly if its `if` holds";
+    60 ItemHaltsOthers: "Under `fail_graph`, one failed item of a sub-graph halts the other items.",
+        "S45: each item goes through its sub-graph by itself";
+    61 OptionalFailureCounts: "The failure of an optional node triggers `when: failure` and blocks `when: none_failed`.",
+        "S46: an optional node's failure affects no other node";
+    62 AnswerSurvivesRetry: "A retry keeps an approval although it computes again what was approved.",
+        "S47: an approval ends by its own answer";
+    63 CleanupRunsHandlers: "A cancel with clean-up spares every conditional node, not only `when: always`.",
+        "S48: a cancel runs exactly the clean-up";
 }
 
 impl Bug {

@@ -15,7 +15,8 @@ impl Step<'_> {
         let Instances { graph, node, start, len } = *instances;
         let Some(record) = self.state.graph(graph).filter(|record| !record.gates.is_empty()) else { return };
         let Some(first) = record.instance(node, start).filter(|first| first.has_ended()) else { return };
-        let failed = matches!(first.state, InstanceState::Failed | InstanceState::Expired) && !first.is_done();
+        let failed = matches!(first.state, InstanceState::Failed | InstanceState::Expired)
+            && (!first.is_done() || planted(Bug::OptionalFailureCounts));
         let own = instances.range().take_while(|_| failed).map(|index| (node, index));
         let halted_by = match record.halt(node) {
             _ if failed || first.is_done() => None,
@@ -122,5 +123,5 @@ impl Step<'_> {
 /// Whether `fail_graph` waits for all of the node's instances. Each item goes through a sub-graph by itself, so a failed
 /// one must not stop the others.
 pub(super) fn defers_halt(shape: &Shape, node: NodeNo) -> bool {
-    shape.options(node).sub_graph().is_some() && shape.has_items(node)
+    shape.options(node).sub_graph().is_some() && shape.has_items(node) && !planted(Bug::ItemHaltsOthers)
 }

@@ -109,7 +109,7 @@ fn reset_instances(record: &mut GraphRecord, node: NodeNo, scope: Scope) -> u32 
         for index in 0..record.instance_count(node) {
             let is_rejected =
                 record.instance(node, index).is_some_and(|it| it.state == InstanceState::Failed && !it.is_done());
-            if scope == Scope::All || is_rejected {
+            if (scope == Scope::All && !planted(Bug::AnswerSurvivesRetry)) || is_rejected {
                 record.answers.remove(&(node, index));
             }
         }
@@ -174,7 +174,8 @@ fn reset_progress(record: &mut GraphRecord, node: NodeNo, reset: u32) {
         *progress = NodeProgress { unresolved, unsettled, skipped: false };
     }
     if let Some(gate) = record.gates.get_mut(node.0 as usize) {
-        let condition = if unsettled == 0 { gate.condition } else { ConditionState::Unknown };
+        let is_stale = planted(Bug::VerdictSurvivesRetry) && gate.condition == ConditionState::Known(true);
+        let condition = if unsettled == 0 || is_stale { gate.condition } else { ConditionState::Unknown };
         *gate = Gate { pending: reset + closed_gates, failures: Vec::new(), condition };
     }
 }

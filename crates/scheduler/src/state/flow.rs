@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use antfarm_model::{Name, NodeNo, WallTime};
+use antfarm_planted::{Bug, planted};
 
 use super::{Child, GraphPhase, GraphRecord, Instance, InstanceState, Instances};
 
@@ -172,8 +173,8 @@ impl GraphRecord {
             None => self.stopped_by.map(|id| Halt::Failure((id.node, id.index))),
         };
         halt.filter(|halt| match halt {
-            Halt::Cleanup => !self.shape.is_cleanup(node),
-            Halt::Failure(_) => !self.shape.is_handler(node),
+            Halt::Cleanup if !planted(Bug::CleanupRunsHandlers) => !self.shape.is_cleanup(node),
+            Halt::Cleanup | Halt::Failure(_) => !self.shape.is_handler(node),
         })
     }
 }

@@ -1,5 +1,6 @@
 //! How graphs run: order, limits, deadlines, retries and operator actions.
 
+mod approvals;
 mod cancel;
 mod cost_classes;
 mod deadlines;

@@ -39,6 +39,7 @@ impl Operation {
             | Self::ShowTimeline
             | Self::ListResults
             | Self::ListNodes
+            | Self::ListPending
             | Self::ShowNode
             | Self::ShowResult
             | Self::ExplainNode
@@ -75,6 +76,8 @@ impl Operation {
             | Self::BackfillSchedule
             | Self::PutBundle
             | Self::KeepBundle
+            | Self::ApproveNode
+            | Self::RejectNode
             | Self::DecideNode => Access::Token(TokenRole::Submit),
             Self::PutMember
             | Self::RemoveMember

@@ -7,10 +7,11 @@ use serde_json::{Value, json};
 
 use self::builder::{Builder, Components};
 use crate::requests::{
-    BundleQuery, ClusterQuery, CommonQuery, DecideRequest, DrillReportRequest, DrillRequest, EventsQuery, FaultRequest,
-    GraphFilter, GraphQuery, MemberChangeRequest, RemoveMemberQuery, SearchQuery, TokenRequest, TransferRequest,
+    ApproveRequest, BundleQuery, CancelQuery, ClusterQuery, CommonQuery, DecideRequest, DrillReportRequest,
+    DrillRequest, EventsQuery, FaultRequest, GraphFilter, GraphQuery, MemberChangeRequest, ParentQuery, PendingQuery,
+    RejectRequest, RemoveMemberQuery, SearchQuery, TokenRequest, TransferRequest,
 };
-use crate::{Event, GraphState, InstanceState, OnDeadline, OnFailure, Operation, Problem, headers, views};
+use crate::{Event, GraphState, InstanceState, OnDeadline, OnFailure, Operation, PendingKind, Problem, headers, views};
 
 const JSON: &str = "application/json";
 const BYTES: &str = "application/octet-stream";
@@ -89,25 +90,29 @@ fn describe(operation: Operation, op: &mut Builder<'_>) {
         O::SubmitGraph => graph_body(op).submit_query().query::<BundleQuery>().json::<views::GraphView>().or_created(),
         O::ShowGraph => op.query::<GraphQuery>().query::<CommonQuery>().json::<views::GraphReport>(),
         O::DeleteGraph | O::DeleteTool | O::RemoveForager => op.empty("204", "Removed."),
-        O::CancelGraph | O::PauseGraph => op.json::<views::GraphView>(),
+        O::CancelGraph => op.query::<CancelQuery>().json::<views::GraphView>(),
+        O::PauseGraph => op.json::<views::GraphView>(),
         O::ResumeGraph => op.query::<crate::requests::ResumeQuery>().json::<views::GraphView>(),
         O::RetryGraph => op.body::<crate::requests::RetryRequest>().json::<views::RetriedGraph>(),
         O::ListArchivedGraphs => op.page_by_state::<GraphState>().query::<SearchQuery>().json::<views::GraphPage>(),
         O::ListTokenChanges => op.page().query::<SearchQuery>().json::<views::TokenChangePage>(),
         O::ShowDurations => op.query::<CommonQuery>().json::<views::Durations>(),
-        O::ShowStructure => op.query::<CommonQuery>().json::<views::Structure>(),
-        O::ShowProgress => op.query::<CommonQuery>().json::<views::Progress>(),
+        O::ShowStructure => op.query::<ParentQuery>().query::<CommonQuery>().json::<views::Structure>(),
+        O::ShowProgress => op.query::<ParentQuery>().query::<CommonQuery>().json::<views::Progress>(),
         O::ShowTimeline => {
             op.query::<crate::requests::TimelineQuery>().query::<CommonQuery>().json::<views::Timeline>()
         }
         O::ListResults => op.page().json::<views::ResultPage>(),
-        O::ListNodes => op.page_by_state::<InstanceState>().json::<views::NodePage>(),
+        O::ListNodes => op.page_by_state::<InstanceState>().query::<ParentQuery>().json::<views::ListedNodePage>(),
         O::ShowNode => op.query::<CommonQuery>().json::<views::NodeReport>(),
         O::ShowResult => op.query::<CommonQuery>().content(JSON, &json!({})),
         O::ExplainNode => op.json::<views::ExplanationView>(),
         O::ListAttempts => op.query::<CommonQuery>().json::<views::AttemptReportPage>(),
         O::ReadLog => op.query::<crate::requests::LogQuery>().json::<views::LogChunkView>(),
         O::DecideNode => op.body::<DecideRequest>().json::<views::DecidedNode>(),
+        O::ApproveNode => op.body::<ApproveRequest>().json::<views::DecidedNode>(),
+        O::RejectNode => op.body::<RejectRequest>().json::<views::DecidedNode>(),
+        O::ListPending => op.page_by_state::<PendingKind>().query::<PendingQuery>().json::<views::PendingPage>(),
         O::ListSchedules => op.page_by_state::<crate::ScheduleFilter>().json::<views::SchedulePage>(),
         O::ShowSchedule => op.query::<CommonQuery>().json::<views::ScheduleReport>(),
         O::PutSchedule => {

@@ -79,7 +79,7 @@ operations! {
     ShowGraph: GET "/v1/graphs/{id}",
     /// Removes a finished graph; its id stays reserved for the deduplication window.
     DeleteGraph: DELETE "/v1/graphs/{id}",
-    /// Cancels a graph.
+    /// Cancels a graph, with or without its clean-up.
     CancelGraph: POST "/v1/graphs/{id}/cancel",
     /// Stops assigning a graph's nodes.
     PauseGraph: POST "/v1/graphs/{id}/pause",
@@ -207,4 +207,10 @@ operations! {
     ShowDurations: GET "/v1/graphs/{id}/durations",
     /// Opens a WebSocket that carries a forager's connection to the member `id`, or to this queen if there is none.
     ForagerTunnel: GET "/v1/forager/tunnel/{id}",
+    /// Approves a node with `approval`; an early answer is kept.
+    ApproveNode: POST "/v1/graphs/{id}/nodes/{node}/approve",
+    /// Rejects a node with `approval`, which then fails.
+    RejectNode: POST "/v1/graphs/{id}/nodes/{node}/reject",
+    /// Lists the instances that wait for an approval or a decision.
+    ListPending: GET "/v1/pending",
 }

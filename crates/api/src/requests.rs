@@ -1,9 +1,13 @@
 //! Request bodies and query strings. Queens reject unknown fields, so that a misspelling is an error.
 
+mod flow;
+
 use serde::{Deserialize, Serialize};
 
 use crate::views::{DrillResultView, JsonText};
 use crate::{DrillState, FaultKind, TokenRole, Verdict};
+
+pub use flow::*;
 
 /// Resolves an instance in `needs_decision`.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]

@@ -328,3 +328,11 @@ string_enum! {
         Unreachable = "unreachable",
     }
 }
+
+string_enum! {
+    /// What a pending instance waits for.
+    PendingKind {
+        Approval = "approval",
+        Decision = "decision",
+    }
+}

@@ -38,7 +38,7 @@ pub(crate) fn path(operation: Operation, names: &[&str]) -> String {
 /// Appends a query string to `path`, omitting pairs without a value.
 pub(crate) fn with_query(path: &str, pairs: &[(&str, Option<String>)]) -> String {
     let mut address = path.to_owned();
-    let mut separator = '?';
+    let mut separator = if path.contains('?') { '&' } else { '?' };
     for (key, value) in pairs {
         if let Some(value) = value {
             address.push(separator);

@@ -25,8 +25,9 @@ use crate::search::Search;
 use crate::transport::{Ask, Copies, Transport};
 use crate::views::{
     AttemptPage, ChangedMember, ClusterDetails, ClusterStatus, ClusterView, DecidedNode, ExplanationView,
-    ForagerDetails, ForagerDetailsPage, ForagerPage, ForagerView, GraphPage, GraphView, LeaderView, LogChunkView,
-    NodeDetails, NodePage, NodeReport, NodeView, ResultPage, RetriedGraph, Transferred, Upgraded,
+    ForagerDetails, ForagerDetailsPage, ForagerPage, ForagerView, GraphPage, GraphReport, GraphView, LeaderView,
+    LogChunkView, NodeDetails, NodeFlow, NodePage, NodeReport, NodeView, ResultPage, RetriedGraph, Transferred,
+    Upgraded,
 };
 
 pub(crate) const JSON: &str = "application/json";
@@ -206,7 +207,7 @@ impl Client {
     }
 
     /// Returns the current state of a graph, and the log index that it reflects.
-    pub(crate) async fn graph_with_index(&self, id: &str) -> Result<(GraphView, u64), ClientError> {
+    pub(crate) async fn graph_with_index(&self, id: &str) -> Result<(GraphReport, u64), ClientError> {
         let answer = self.ask(&Ask::read(path(Operation::ShowGraph, &[id]))).await?;
         Ok((answer.json()?, answer.require_index()?))
     }
@@ -260,9 +261,14 @@ impl Client {
 
     /// Like [`node_details`](Self::node_details), with the number and size of its outputs.
     pub async fn node_report(&self, graph: &str, node: &str) -> Result<NodeReport, ClientError> {
+        #[derive(serde::Deserialize)]
+        struct Rest {
+            #[serde(default)]
+            flow: NodeFlow,
+        }
         let answer = self.ask(&Ask::read(path(Operation::ShowNode, &[graph, node]))).await?;
         let details = NodeDetails { node: answer.json()?, requirements: answer.json()? };
-        Ok(NodeReport { details, stored: answer.json()? })
+        Ok(NodeReport { details, stored: answer.json()?, flow: answer.json::<Rest>()?.flow })
     }
 
     /// Returns a node's result as JSON text, preserving key order and numeric precision. An array node yields a list.

@@ -8,7 +8,7 @@ use tokio::time::Instant;
 use crate::client::{Client, Submitted};
 use crate::error::ClientError;
 use crate::events::{EventStream, WatchedEvent};
-use crate::views::GraphView;
+use crate::views::{GraphFlow, GraphView};
 
 /// How long an established watch keeps retrying while no queen or no leader responds.
 const RETRY_TIMEOUT: Duration = Duration::from_mins(2);
@@ -21,6 +21,7 @@ const RETRY_TIMEOUT: Duration = Duration::from_mins(2);
 pub struct GraphWatch {
     client: Client,
     graph: GraphView,
+    flow: GraphFlow,
     /// The log index of the last read of `graph`.
     index: u64,
     events: EventStream,
@@ -43,8 +44,8 @@ impl Client {
     /// # Errors
     /// If the graph does not exist, or no leader responds.
     pub async fn watch_graph(&self, id: &str) -> Result<GraphWatch, ClientError> {
-        let (graph, index) = self.graph_with_index(id).await?;
-        Ok(GraphWatch::from(self.clone(), graph, index))
+        let (report, index) = self.graph_with_index(id).await?;
+        Ok(GraphWatch { flow: report.flow, ..GraphWatch::from(self.clone(), report.details.graph, index) })
     }
 
     /// Watches a graph, starting from the response to its submission.
@@ -56,12 +57,18 @@ impl Client {
 impl GraphWatch {
     fn from(client: Client, graph: GraphView, index: u64) -> Self {
         let events = events(&client, &graph, index);
-        Self { client, graph, index, events, has_returned_end: false }
+        Self { client, graph, flow: GraphFlow::default(), index, events, has_returned_end: false }
     }
 
     /// The graph's state, including every event returned so far.
     pub fn graph(&self) -> &GraphView {
         &self.graph
+    }
+
+    /// The graph's approvals and clean-up at its last read. The watch reads the graph when an approval begins to wait
+    /// or is answered. After [`Client::watch_submitted`], this is empty until the first read.
+    pub fn flow(&self) -> &GraphFlow {
+        &self.flow
     }
 
     /// Waits for the next update. Returns `None` once the graph has finished and every event was returned. Cancel safe.
@@ -119,8 +126,8 @@ impl GraphWatch {
         let began = Instant::now();
         loop {
             match self.client.graph_with_index(&self.graph.id).await {
-                Ok((graph, index)) => {
-                    (self.graph, self.index) = (graph, index);
+                Ok((report, index)) => {
+                    (self.graph, self.flow, self.index) = (report.details.graph, report.flow, index);
                     return Ok(());
                 }
                 Err(ClientError::NoLeader(_) | ClientError::OutcomeUnknown(_)) if began.elapsed() < RETRY_TIMEOUT => {}

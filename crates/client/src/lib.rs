@@ -18,6 +18,7 @@ mod drills;
 mod error;
 mod events;
 mod files;
+mod flow;
 #[cfg(test)]
 mod fuzz;
 mod graph_watch;

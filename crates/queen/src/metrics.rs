@@ -58,6 +58,9 @@ struct Counters {
     evicted_connections: IntCounter,
     leader_connections: IntCounter,
     schedule_runs: IntCounterVec,
+    verdicts: IntCounterVec,
+    children: IntCounter,
+    tolerated: IntCounter,
     output_bytes: IntCounter,
     deleted_objects: IntCounter,
     deleted_bytes: IntCounter,
@@ -89,6 +92,10 @@ impl Default for Counters {
         for outcome in SkipReason::ALL.map(SkipReason::as_str).into_iter().chain(["started", "refused"]) {
             schedule_runs.with_label_values(&[outcome]).reset();
         }
+        let verdicts = by_label("antfarm_condition_verdicts_total", "verdict", "Evaluated conditions.");
+        for verdict in ["true", "false", "error"] {
+            verdicts.with_label_values(&[verdict]).reset();
+        }
         Self {
             leader_epoch: AtomicU64::new(NOT_LEADING.0),
             assigned: AtomicU64::new(0),
@@ -109,6 +116,9 @@ impl Default for Counters {
             leader_connections: counter("antfarm_leader_connections_total", "Connections opened to forward requests."),
             schedule_runs,
             archived,
+            verdicts,
+            children: counter("antfarm_sub_graphs_started_total", "Sub-graphs that started."),
+            tolerated: counter("antfarm_tolerated_failures_total", "Optional instances that failed or expired."),
             output_bytes: counter("antfarm_output_bytes_total", "Size of the committed output files, in bytes."),
             deleted_objects: counter("antfarm_store_deleted_objects_total", "Objects deleted from the store."),
             deleted_bytes: counter("antfarm_store_deleted_bytes_total", "Size of the deleted objects, in bytes."),
@@ -169,6 +179,20 @@ impl Metrics {
     /// Counts instances that succeeded, failed, expired, were cancelled or reached `needs_decision`.
     pub(crate) fn ended(&self, state: InstanceState, number: u64) {
         self.0.results.with_label_values(&[state.as_str()]).inc_by(number);
+    }
+
+    /// Counts a committed verdict on a condition. `None` is an error.
+    pub(crate) fn verdict(&self, verdict: Option<bool>) {
+        self.0.verdicts.with_label_values(&[verdict.map_or("error", |it| if it { "true" } else { "false" })]).inc();
+    }
+
+    pub(crate) fn child_started(&self) {
+        self.0.children.inc();
+    }
+
+    /// Counts instances of optional nodes that failed or expired.
+    pub(crate) fn tolerated(&self, number: u64) {
+        self.0.tolerated.inc_by(number);
     }
 
     /// Counts a result in which a forager masked a secret.

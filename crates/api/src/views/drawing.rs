@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use super::CountsView;
 use crate::{AttemptState, InstanceState};
 
-/// The nodes and edges of a graph. They never change.
+/// The submitted nodes and edges of a graph, which never change, or those of one sub-graph.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct Structure {

@@ -2,6 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
+use super::GraphFlow;
 use crate::{GraphState, InstanceState, OnDeadline, OnFailure};
 
 /// A submitted graph.
@@ -29,10 +30,11 @@ pub struct GraphView {
     /// How an expired node affects the graph.
     #[cfg_attr(test, schema(value_type = OnDeadline))]
     pub on_deadline: String,
-    /// The first instances that failed, expired or need a decision; omitted in lists.
+    /// The first instances that failed, expired or need a decision; omitted in lists. Tolerated failures are left out,
+    /// and a failure in a sub-graph appears only as the inner node.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub troubles: Vec<TroubleView>,
-    /// Warnings about the graph document; only in the response to a submission.
+    /// Warnings; only in the response to a submission or a cancellation.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub warnings: Vec<WarningView>,
 }
@@ -93,11 +95,14 @@ pub struct GraphReport {
     /// Whether the graph was read from the archive, where it cannot change and has no files; omitted if false.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub archived: bool,
+    /// The graph's sub-graphs, tolerated failures, approvals and clean-up; omitted if empty.
+    #[serde(default, skip_serializing_if = "super::flow::is_default")]
+    pub flow: GraphFlow,
 }
 
 impl From<GraphDetails> for GraphReport {
     fn from(details: GraphDetails) -> Self {
-        Self { details, masked_results: None, bundle: None, archived: false }
+        Self { details, masked_results: None, bundle: None, archived: false, flow: GraphFlow::default() }
     }
 }
 

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use super::{CountsView, JsonText, OutputsView};
+use super::{CountsView, JsonText, NodeFlow, OutputsView};
 use crate::{CostClass, EffectClass, InstanceState, Obstacle, Reason};
 
 /// A node, or one instance of an array node.
@@ -111,6 +111,9 @@ pub struct NodeReport {
     /// The node's files.
     #[serde(flatten)]
     pub stored: StoredFiles,
+    /// The node's condition, approval, sub-graph and parent; omitted if empty.
+    #[serde(default, skip_serializing_if = "super::flow::is_default")]
+    pub flow: NodeFlow,
 }
 
 /// The files that a node has stored.
@@ -133,7 +136,6 @@ pub struct Requirements {
 
 /// One page of nodes.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct NodePage {
     /// The nodes on this page.
     pub nodes: Vec<NodeView>,

@@ -1,10 +1,12 @@
 //! `antfarm node`: the commands that inspect or decide one node, or one instance of an array node.
 
+mod answer;
 mod decide;
 mod download;
 mod explain;
 mod files;
 mod logs;
+mod pending;
 mod show;
 
 use std::str::FromStr;
@@ -17,7 +19,7 @@ use crate::connection;
 use crate::console::Console;
 use crate::exit::Exit;
 
-/// Inspect a node, get its logs and files, or resolve an unknown outcome
+/// Inspect a node, get its logs and files, or approve or decide it
 #[derive(Debug, Args)]
 #[command(after_long_help = include_str!("../help/node.txt"))]
 pub(crate) struct Node {
@@ -32,6 +34,9 @@ enum Command {
     Logs(logs::Logs),
     Files(files::Files),
     Download(download::Download),
+    Pending(pending::Pending),
+    Approve(answer::Approve),
+    Reject(answer::Reject),
     Decide(decide::Decide),
 }
 
@@ -43,6 +48,9 @@ impl Node {
             Command::Logs(logs) => logs.run(&client, console).await,
             Command::Files(files) => files.run(&client, console).await,
             Command::Download(download) => download.run(&client, console).await,
+            Command::Pending(pending) => pending.run(&client, console).await,
+            Command::Approve(approve) => approve.run(&client, console).await,
+            Command::Reject(reject) => reject.run(&client, console).await,
             Command::Decide(decide) => decide.run(&client, console).await,
         })
     }

@@ -47,6 +47,7 @@ struct Sent {
     document: Value,
     /// The last of its nodes that declare outputs.
     last_producer: Option<String>,
+    has_options: bool,
 }
 
 impl Submit {
@@ -64,8 +65,8 @@ impl Submit {
         let mut submitted = Vec::new();
         for file in &self.files {
             match self.submit(file, client, console).await {
-                Ok(Sent { answer, document, last_producer }) => {
-                    submitted.push((answer, last_producer));
+                Ok(Sent { answer, document, last_producer, has_options }) => {
+                    submitted.push((answer, last_producer, has_options));
                     documents.push(document);
                 }
                 Err(error) => {
@@ -77,10 +78,15 @@ impl Submit {
             }
         }
         if self.wait {
-            for (graph, last_producer) in submitted {
+            for (graph, last_producer, has_options) in submitted {
                 let id = graph.graph.id.clone();
                 let message = format!("{id} continues; wait for it with `antfarm graph wait {id}`");
-                let ended = watch::until_ended(client.watch_submitted(graph), client, console);
+                let ended = async {
+                    // The response to the submission does not list the approvals that wait from the start.
+                    let may_ask = has_options && graph.graph.finished_at.is_none();
+                    let current = if may_ask { client.watch_graph(&id).await.ok() } else { None };
+                    watch::until_ended(current.unwrap_or_else(|| client.watch_submitted(graph)), client, console).await
+                };
                 let finished = unless_interrupted(console, &message, ended).await?;
                 let graph = &finished.graph;
                 if !console.json() {
@@ -127,6 +133,11 @@ impl Submit {
             document["bundle"] = json!(bundle);
         }
         let last_producer = submission.graph.nodes.iter().rfind(|node| has_outputs(node));
-        Ok(Sent { answer, document, last_producer: last_producer.map(|node| node.id.to_string()) })
+        Ok(Sent {
+            answer,
+            document,
+            last_producer: last_producer.map(|node| node.id.to_string()),
+            has_options: submission.graph.has_options(),
+        })
     }
 }

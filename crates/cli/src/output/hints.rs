@@ -63,6 +63,12 @@ pub(crate) fn path(graph: &str, node: &str) -> String {
     if path.contains('[') { format!("'{path}'") } else { path }
 }
 
+/// The command that lists the nodes in the sub-graph of `parent`, or the instances of a whole array node.
+pub(crate) fn sub_graph(graph: &str, parent: &str) -> String {
+    let quote = if parent.contains('[') { "'" } else { "" };
+    format!("antfarm graph show {graph} --parent {quote}{parent}{quote}")
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

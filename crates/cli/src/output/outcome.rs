@@ -1,11 +1,12 @@
 //! Maps a finished graph to a summary and an exit status.
 
-use antfarm_client::views::{GraphView, MaskedResults, TroubleView};
+use antfarm_client::views::{GraphFlow, GraphView, MaskedResults, PendingView, TroubleView};
 use antfarm_model::WallTime;
 use serde::Serialize;
 
+use crate::escape;
 use crate::exit::Exit;
-use crate::output::{excerpt, words};
+use crate::output::{excerpt, hints, words};
 
 /// A graph that has finished.
 #[derive(Debug, Clone, Serialize)]
@@ -14,19 +15,23 @@ pub(crate) struct Finished {
     pub(crate) graph: GraphView,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) masked_results: Option<MaskedResults>,
+    #[serde(skip_serializing_if = "is_empty")]
+    pub(crate) flow: GraphFlow,
     /// Whether the graph has left the state, so that it cannot be retried.
     #[serde(skip)]
     pub(crate) is_archived: bool,
 }
 
+fn is_empty(flow: &GraphFlow) -> bool {
+    *flow == GraphFlow::default()
+}
+
 /// Summarizes a finished graph, as in `nightly succeeded: 163 of 163 nodes succeeded, in 21.4 s`, with a further line
 /// for each problem. The text ends with a line break.
-pub(crate) fn summary(Finished { graph, masked_results, .. }: &Finished) -> String {
+pub(crate) fn summary(Finished { graph, masked_results, flow, .. }: &Finished) -> String {
     let nodes = &graph.nodes;
     let not_needed = not_needed(graph);
     let others = [
-        (nodes.failed, "failed"),
-        (nodes.expired, "expired"),
         (nodes.cancelled, "cancelled"),
         (nodes.skipped - not_needed, "skipped"),
         (not_needed, "not needed"),
@@ -34,18 +39,47 @@ pub(crate) fn summary(Finished { graph, masked_results, .. }: &Finished) -> Stri
     ];
     let others = others.iter().filter(|(count, _)| *count > 0).map(|(count, what)| format!(", {count} {what}"));
     let time = seconds(graph).map_or(String::new(), |seconds| format!(", in {seconds:.1} s"));
-    let succeeded = match (nodes.succeeded, not_needed) {
+    let succeeded = match (nodes.succeeded, not_needed + flow.tolerated) {
         (count, 0) => format!("{count} of {} nodes", nodes.total),
         (1, _) => "1 node".to_owned(),
         (count, _) => format!("{count} nodes"),
     };
     let mut text = format!("{} {}: {succeeded} succeeded", graph.id, graph.state);
+    text.extend(failure_counts(graph, flow).iter().map(|count| format!(", {count}")));
     text.extend(others);
     text.push_str(&time);
     text.push('\n');
-    text.push_str(&problem_lines(graph));
+    text.push_str(&problem_lines(graph, flow));
     text.extend(masked_results.as_ref().map(masking));
     text
+}
+
+/// Counts the instances that failed or expired, as in `2 failed` and `1 tolerated failure`. A parent whose sub-graph
+/// has a failure is not counted as a second one.
+pub(crate) fn failure_counts(graph: &GraphView, flow: &GraphFlow) -> Vec<String> {
+    let (failed, expired, excused) = (graph.nodes.failed, graph.nodes.expired, flow.tolerated + flow.failed_parents);
+    let own = if excused > 0 && failed > 0 && expired > 0 {
+        vec![((failed + expired).saturating_sub(excused), "failed or expired")]
+    } else {
+        vec![(failed.saturating_sub(excused), "failed"), (expired.saturating_sub(excused), "expired")]
+    };
+    let own = own.into_iter().filter(|(count, _)| *count > 0).map(|(count, state)| format!("{count} {state}"));
+    let excused = [(flow.tolerated, "tolerated failure"), (flow.failed_parents, "incomplete sub-graph")];
+    let excused = excused.into_iter().filter(|(count, _)| *count > 0);
+    own.chain(excused.map(|(count, what)| words::count(count.into(), what))).collect()
+}
+
+/// Describes a pending approval, with the command that answers it on a second line.
+pub(crate) fn approval(PendingView { graph, id, prompt, tokens, .. }: &PendingView) -> String {
+    let by = if tokens.is_empty() { String::new() } else { format!(" by {}", tokens.join(" or ")) };
+    let (prompt, path) = (escape::flattened(prompt.trim()), hints::path(graph, id));
+    format!("{id} waits for approval{by}: {prompt}\n    antfarm node approve {path}")
+}
+
+/// A line about the pending approvals that `flow` does not list, if there are any.
+pub(crate) fn more_approvals(graph: &GraphView, flow: &GraphFlow) -> Option<String> {
+    let more = (flow.approvals as usize).saturating_sub(flow.pending_approvals.len());
+    (more > 0).then(|| format!("and {more} more; `antfarm node pending {}` lists them", graph.id))
 }
 
 /// The number of nodes that a graph skipped and succeeded without, such as an alert.
@@ -60,18 +94,20 @@ pub(crate) fn masking(MaskedResults { count, first }: &MaskedResults) -> String 
 }
 
 /// Lists the first instances that failed, expired or need a decision, each with its reason.
-pub(crate) fn problem_lines(graph: &GraphView) -> String {
-    let trouble = |trouble: &TroubleView| {
+pub(crate) fn problem_lines(graph: &GraphView, flow: &GraphFlow) -> String {
+    let trouble = |trouble: &TroubleView, note: &str| {
         let default_reason = if trouble.state == "expired" { "its deadline passed" } else { "no reason was recorded" };
         let why = excerpt::of_failure(trouble.reason.as_deref().unwrap_or(default_reason), &graph.id, &trouble.id);
         let why = why.replace('\n', "\n    ");
-        format!("  {} {}: {why}\n", trouble.id, trouble.state)
+        format!("  {} {}{note}: {why}\n", trouble.id, trouble.state)
     };
     let all = graph.nodes.failed + graph.nodes.expired + graph.nodes.needs_decision;
-    let more = (all as usize).saturating_sub(graph.troubles.len());
-    let more = (more > 0 && !graph.troubles.is_empty())
+    let listed = graph.troubles.len() + flow.tolerated_failures.len();
+    let more = (all.saturating_sub(flow.failed_parents) as usize).saturating_sub(listed);
+    let more = (more > 0 && listed > 0)
         .then(|| format!("  and {more} more; `antfarm graph show {} --state failed` lists failures\n", graph.id));
-    graph.troubles.iter().map(trouble).chain(more).collect()
+    let tolerated = flow.tolerated_failures.iter().map(|one| trouble(one, " (optional, tolerated)"));
+    graph.troubles.iter().map(|one| trouble(one, "")).chain(tolerated).chain(more).collect()
 }
 
 /// The seconds from a graph's submission to its end, by the cluster's clock.

@@ -1,13 +1,14 @@
 //! Waits for graphs to finish, and shows their progress.
 
+use std::collections::BTreeSet;
 use std::fmt::Write as _;
 
-use antfarm_client::views::GraphView;
+use antfarm_client::views::{GraphFlow, GraphView};
 use antfarm_client::{Client, ClientError, GraphWatch, Seen};
 use tokio::time::{Instant, sleep_until};
 
 use crate::console::Console;
-use crate::output::outcome::Finished;
+use crate::output::outcome::{self, Finished};
 use crate::output::words;
 
 /// Waits until a graph ends. An election only delays the wait.
@@ -29,34 +30,34 @@ pub(crate) async fn finished(graph: GraphView, client: &Client, console: &Consol
     };
     let is_replaced = report.as_ref().is_some_and(|report| report.details.graph.number != graph.number);
     let is_archived = is_replaced || report.as_ref().is_some_and(|report| report.archived);
-    Finished {
-        graph,
-        masked_results: report.and_then(|report| report.masked_results).filter(|_| !is_replaced),
-        is_archived,
-    }
+    let (masked_results, flow) =
+        report.filter(|_| !is_replaced).map(|it| (it.masked_results, it.flow)).unwrap_or_default();
+    Finished { graph, masked_results, flow, is_archived }
 }
 
-/// Waits until a graph ends, and calls `on_update` with each update and the current graph. Progress is always shown on a
+/// Waits until a graph ends, and calls `on_update` with each update and the watch. Progress is always shown on a
 /// terminal, and elsewhere only if `plain` is set.
 pub(crate) async fn watch_updates(
     mut watch: GraphWatch,
     console: &Console,
     plain: bool,
-    mut on_update: impl FnMut(&GraphView, &Seen) -> anyhow::Result<()>,
+    mut on_update: impl FnMut(&GraphWatch, &Seen) -> anyhow::Result<()>,
 ) -> anyhow::Result<GraphView> {
     let shows_progress = plain || console.is_terminal();
     let mut draw_at = Some(Instant::now()).filter(|_| shows_progress && watch.graph().finished_at.is_none());
     let mut drawn_at = Instant::now();
+    let mut announced = Announced::default();
     loop {
+        announced.update(&watch, console);
         tokio::select! {
             biased; // poll the redraw first, so that a flood of updates cannot starve it
             () = at(draw_at) => {
-                console.progress(&line(watch.graph(), console.is_terminal()));
+                console.progress(&line(watch.graph(), watch.flow(), console.is_terminal()));
                 (draw_at, drawn_at) = (None, Instant::now());
             }
             seen = watch.next() => {
                 let Some(seen) = seen? else { break };
-                on_update(watch.graph(), &seen)?;
+                on_update(&watch, &seen)?;
                 if shows_progress {
                     draw_at.get_or_insert(drawn_at + console.progress_every());
                 }
@@ -65,6 +66,29 @@ pub(crate) async fn watch_updates(
     }
     console.end_progress();
     Ok(watch.graph().clone())
+}
+
+/// The pending approvals that a watch has printed.
+#[derive(Default)]
+struct Announced {
+    ids: BTreeSet<String>,
+    has_mentioned_more: bool,
+}
+
+impl Announced {
+    fn update(&mut self, watch: &GraphWatch, console: &Console) {
+        for pending in &watch.flow().pending_approvals {
+            if self.ids.insert(pending.id.clone()) {
+                console.info(&outcome::approval(pending));
+            }
+        }
+        if !self.has_mentioned_more
+            && let Some(more) = outcome::more_approvals(watch.graph(), watch.flow())
+        {
+            console.info(&more);
+            self.has_mentioned_more = true;
+        }
+    }
 }
 
 /// Sleeps until `time`, or forever if it is `None`.
@@ -76,7 +100,7 @@ async fn at(time: Option<Instant>) {
 }
 
 /// A graph's progress line.
-fn line(graph: &GraphView, bar: bool) -> String {
+fn line(graph: &GraphView, flow: &GraphFlow, bar: bool) -> String {
     let nodes = &graph.nodes;
     let ended = nodes.succeeded + nodes.failed + nodes.expired + nodes.cancelled + nodes.skipped;
     let mut text = if bar { words::bar(ended.into(), nodes.total.into()) } else { String::new() };
@@ -90,6 +114,9 @@ fn line(graph: &GraphView, bar: bool) -> String {
     ];
     for (count, what) in states.iter().filter(|(count, _)| *count > 0) {
         let _ = write!(text, ", {count} {what}"); // cannot fail
+    }
+    if flow.cleaning_up {
+        text.push_str(", cleaning up");
     }
     if graph.state == "paused" {
         text.push_str(", paused");

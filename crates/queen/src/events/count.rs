@@ -18,6 +18,11 @@ pub(super) fn count(state: &State, events: &[Event], metrics: &Metrics) {
             let outputs = instances.iter().filter_map(|id| state.instance(id)?.1.outputs());
             outputs.for_each(|outputs| metrics.outputs_committed(outputs.bytes));
         }
+        if matches!(now, InstanceState::Failed | InstanceState::Expired)
+            && state.graph(instances.graph).is_some_and(|it| it.shape().options(instances.node).optional)
+        {
+            metrics.tolerated(instances.len.into());
+        }
         match now {
             InstanceState::Assigned => {
                 let Some(graph) = state.graph(instances.graph) else { continue };

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use antfarm_model::GraphNo;
-use antfarm_scheduler::{Command, Evaluated, State};
+use antfarm_scheduler::{Command, Evaluated, FlowCommand, State};
 use tokio::sync::{Notify, oneshot};
 use tokio::time::sleep;
 
@@ -73,14 +73,33 @@ async fn run(context: &Context, changed: &Notify) {
                 };
                 reservations.push(reservation);
             }
-            commands.push(Command::Flow(Box::new(command)));
+            commands.push(command);
         }
         if commands.is_empty() {
             continue;
         }
-        let answers = context.shared.proposal_queue.propose(commands).await;
-        if !answers.is_ok_and(|answers| answers.iter().any(Result::is_ok)) {
+        let proposal = commands.iter().map(|command| Command::Flow(Box::new(command.clone()))).collect();
+        let answers = context.shared.proposal_queue.propose(proposal).await.unwrap_or_default();
+        count(context, commands.iter().zip(&answers).filter(|(_, answer)| answer.is_ok()).map(|(command, _)| command));
+        if !answers.iter().any(Result::is_ok) {
             sleep(RETRY_DELAY).await;
         }
     }
+}
+
+fn count<'a>(context: &Context, applied: impl Iterator<Item = &'a FlowCommand>) {
+    let metrics = &context.shared.metrics;
+    context.read(|state| {
+        for command in applied {
+            match command {
+                FlowCommand::Verdict { verdict, .. } => metrics.verdict(verdict.as_ref().ok().copied()),
+                FlowCommand::StartChild { instance: id, .. } => {
+                    if state.graph(id.graph).is_some_and(|graph| graph.shape().child_of(id.node, id.index).is_some()) {
+                        metrics.child_started();
+                    }
+                }
+                FlowCommand::Answer { .. } | FlowCommand::Cancel { .. } => {}
+            }
+        }
+    });
 }

@@ -77,9 +77,11 @@ fn restore(page: &mut Page, state: &State) {
     page.gauge("antfarm_restore_undecided_instances", help, undecided);
 }
 
-/// Adds the gauges for the scheduler's work. Takes time linear in the number of foragers.
+/// Adds the gauges for the scheduler's work. Takes time linear in the number of foragers and pending approvals.
 fn work(page: &mut Page, state: &State) {
     page.gauge("antfarm_graphs", "Stored graphs, including finished ones.", state.graph_count());
+    let approvals: u64 = state.pending_approvals(GraphNo(0)).map(|instances| u64::from(instances.len)).sum();
+    page.gauge("antfarm_pending_approvals", "Approvals that wait for an answer.", approvals);
     let requests = state.request_counts();
     let requests = [("position", requests.positioned), ("caller", requests.keyed)];
     page.gauges("antfarm_remembered_requests", "Requests whose answer is remembered, by kind of key.", "key", requests);

@@ -3,6 +3,7 @@
 //! Tests run on tokio's paused clock, so load causes no elections and time bounds are exact.
 
 mod alarms;
+mod approvals;
 mod archive;
 mod authorization;
 mod backups;
@@ -39,6 +40,7 @@ mod settings;
 mod slow_clients;
 mod storage_failure;
 mod store;
+mod sub_graphs;
 mod submissions;
 mod tokens;
 mod tools;

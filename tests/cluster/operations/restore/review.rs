@@ -162,6 +162,27 @@ fn after_a_restore_reported_attempts_are_matched_to_for_each_items_by_their_argu
 }
 
 #[test]
+fn after_a_restore_reported_attempts_of_sub_graphs_are_matched_by_name() {
+    let cluster = start(Cluster::spec().foragers(1).queen_settings(SHORT_LEASE));
+    let sub =
+        |who: &str, ask: &str| json!({"after": ask, "graph": {"nodes": {"pay": step(&cluster, "pay", who, &[])}}});
+    let ask = json!({"approval": {"prompt": "Pay?"}});
+    cluster.submit(&json!({"id": "g", "nodes": {"a": ask, "b": ask, "ann": sub("ann", "a"), "bob": sub("bob", "b")}}));
+    back_up(&cluster);
+    let _ = cluster.antfarm(&["node", "approve", "g/a"]).exits(0);
+    await_count(&cluster, "ann.began", 1);
+    restore(&cluster, &[]);
+    await_review(&cluster, |review| rows(&review["attempts"], &["node", "graph_known"]) == ["ann.pay true"]);
+
+    // This time the other sub-graph starts first, and gets the node number of the reported attempt.
+    let _ = cluster.antfarm(&["graph", "resume", "--restored"]).exits(0);
+    for (ask, undecided) in [("g/b", &["bob.pay none"][..]), ("g/a", &["bob.pay none", "ann.pay running"])] {
+        let _ = cluster.antfarm(&["node", "approve", ask]).exits(0);
+        await_review(&cluster, |review| rows(&review["undecided"], &["node", "reported"]) == undecided);
+    }
+}
+
+#[test]
 fn after_a_restore_only_irrevocable_attempts_keep_running_if_their_graph_is_not_in_the_backup() {
     let cluster = start(Cluster::spec().foragers(1).slots(2).queen_settings(SHORT_LEASE));
     assert!(cluster.antfarm(&["cluster", "review"]).exits(4).stderr.contains("never restored"));

@@ -1,5 +1,6 @@
 //! `antfarm graph cancel`, `pause` and `delete`: the commands that stop or remove graphs.
 
+use antfarm_client::api::GraphState;
 use antfarm_client::views::GraphView;
 use antfarm_client::{Client, ClientError};
 use clap::Args;
@@ -11,13 +12,20 @@ use crate::table;
 
 /// Cancel graphs, including their running attempts
 ///
-/// Waiting nodes never start. That includes nodes with `when: always`. `antfarm graph retry` continues a cancelled graph.
+/// Waiting nodes never start. That includes nodes with `when: always`, unless --cleanup is given or the graph
+/// has `on_cancel: cleanup`. `antfarm graph retry` continues a cancelled graph.
 #[derive(Debug, Args)]
 #[command(after_long_help = include_str!("../../help/graph-cancel.txt"))]
 pub(super) struct Cancel {
     /// Graph ids
     #[arg(required = true, value_name = "ID")]
     ids: Vec<String>,
+    /// Still run the nodes with `when: always`
+    #[arg(long, conflicts_with = "no_cleanup")]
+    cleanup: bool,
+    /// Run nothing more, despite `on_cancel: cleanup`; also stops a clean-up in progress
+    #[arg(long)]
+    no_cleanup: bool,
 }
 
 /// Pause graphs; assigned attempts continue, but no new ones are assigned
@@ -44,7 +52,23 @@ pub(super) struct Delete {
 
 impl Cancel {
     pub(super) async fn run(&self, client: &Client, console: &Console) -> anyhow::Result<Exit> {
-        each(&self.ids, console, async |id| client.cancel(id).await).await
+        let mut graphs = Vec::new();
+        for id in &self.ids {
+            let graph = client.cancel_with(id, (self.cleanup || self.no_cleanup).then_some(self.cleanup)).await?;
+            for warning in &graph.warnings {
+                console.notice(&format!("antfarm: warning: {id}: {}", warning.message));
+            }
+            graphs.push(graph);
+        }
+        let line = |graph @ GraphView { id, state, .. }: &GraphView| {
+            if matches!(graph.state(), GraphState::Running | GraphState::Paused) {
+                format!("{id} is cleaning up; `antfarm graph wait {id}` waits until it is cancelled")
+            } else {
+                format!("{id} {state}")
+            }
+        };
+        console.result(&json!({"graphs": graphs}), || table::lines(graphs.iter().map(line)))?;
+        Ok(Exit::Done)
     }
 }
 

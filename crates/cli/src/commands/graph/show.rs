@@ -1,7 +1,7 @@
 //! `antfarm graph show`: prints one graph, and optionally its nodes.
 
 use antfarm_client::api::InstanceState;
-use antfarm_client::views::{GraphReport, GraphView, NodeView};
+use antfarm_client::views::{GraphFlow, GraphReport, GraphView, ListedNode, NodeFlow};
 use antfarm_client::{Client, GraphWatch, Page, Seen};
 use clap::Args;
 use clap::builder::PossibleValuesParser;
@@ -10,7 +10,7 @@ use serde_json::json;
 use crate::commands::events::describe;
 use crate::console::Console;
 use crate::exit::Exit;
-use crate::output::words::or_dash;
+use crate::output::words::{count, or_dash};
 use crate::output::{hints, outcome, watch};
 use crate::pages;
 use crate::table::{self, Table};
@@ -37,6 +37,9 @@ pub(super) struct Show {
     #[arg(long, value_name = "STATE")]
     #[arg(value_parser = PossibleValuesParser::new(InstanceState::ALL.iter().copied().map(InstanceState::as_str)))]
     state: Option<String>,
+    /// List the nodes in the sub-graph of this node, or the instances of this array node
+    #[arg(long, value_name = "NODE")]
+    parent: Option<String>,
     /// Print changes until the graph finishes
     #[arg(long)]
     follow: bool,
@@ -49,27 +52,30 @@ impl Show {
             let graph = follow(client.watch_graph(&self.id).await?, console).await?;
             let finished = watch::finished(graph, client, console).await;
             (report.details.graph, report.masked_results) = (finished.graph, finished.masked_results);
+            report.flow = finished.flow;
         }
         let (graph, by) = (&report.details.graph, Some(&report));
         let hints = if report.archived { hints::of_archived(&self.id, graph) } else { hints::of(graph) };
-        if !self.nodes && self.state.is_none() {
-            console.result(&report, || summary(graph, by))?;
+        if !self.nodes && self.state.is_none() && self.parent.is_none() {
+            console.result(&report, || summary(graph, &report.flow, by))?;
             console.hint(&hints);
             return Ok(Exit::Done);
         }
         let nodes = self.all_nodes(client).await?;
         let mut document = json!(report);
         document["node_list"] = json!(nodes);
-        console.result(&document, || format!("{}\n{}", summary(graph, by), listing(&nodes)))?;
+        console.result(&document, || format!("{}\n{}", summary(graph, &report.flow, by), listing(&nodes)))?;
         console.hint(&hints);
         if nodes.len() >= MAX_NODES {
-            console.info(&format!("only the first {MAX_NODES} are listed; filter them with --state"));
+            console.info(&format!("only the first {MAX_NODES} are listed; filter them with --state or --parent"));
         }
         Ok(Exit::Done)
     }
 
-    async fn all_nodes(&self, client: &Client) -> anyhow::Result<Vec<NodeView>> {
-        let fetch = async |page: &Page| client.nodes(&self.id, page).await.map(|list| (list.nodes, list.next));
+    async fn all_nodes(&self, client: &Client) -> anyhow::Result<Vec<ListedNode>> {
+        let fetch = async |page: &Page| {
+            client.nodes_with_flow(&self.id, self.parent.as_deref(), page).await.map(|list| (list.nodes, list.next))
+        };
         Ok(pages::collect(Page { state: self.state.clone(), ..Page::default() }, MAX_NODES, fetch).await?)
     }
 }
@@ -77,22 +83,22 @@ impl Show {
 /// Prints the graph and its events until it ends. The caller prints the final state.
 async fn follow(watch: GraphWatch, console: &Console) -> anyhow::Result<GraphView> {
     if watch.graph().finished_at.is_none() {
-        console.result(watch.graph(), || summary(watch.graph(), None))?;
+        console.result(watch.graph(), || summary(watch.graph(), watch.flow(), None))?;
     }
-    let ended = watch::watch_updates(watch, console, false, |graph, seen| {
+    let ended = watch::watch_updates(watch, console, false, |watch, seen| {
         console.ensure_open()?;
         match seen {
             Seen::Event(event) => console.result(&event.document, || describe(event)),
             Seen::Gap => {
                 console.notice("some events are no longer available; showing the current state of the graph");
-                console.result(graph, || summary(graph, None))
+                console.result(watch.graph(), || summary(watch.graph(), watch.flow(), None))
             }
         }
     });
     ended.await
 }
 
-fn summary(graph: &GraphView, report: Option<&GraphReport>) -> String {
+fn summary(graph: &GraphView, flow: &GraphFlow, report: Option<&GraphReport>) -> String {
     let details = report.map(|report| &report.details);
     let submitted_by = details.and_then(|details| details.submitted_by.as_deref());
     let run = details.filter(|details| details.run > 1).map(|details| format!(" (run {})", details.run));
@@ -100,10 +106,15 @@ fn summary(graph: &GraphView, report: Option<&GraphReport>) -> String {
     let states = InstanceState::ALL.iter().map(|state| (state, nodes.of(*state)));
     let note =
         |state| if state == InstanceState::Skipped && outcome::not_needed(graph) > 0 { " (not needed)" } else { "" };
-    let counts: Vec<String> = states
-        .filter(|(_, count)| *count > 0)
-        .map(|(state, count)| format!("{count} {state}{}", note(*state)))
-        .collect();
+    let mut counts = Vec::new();
+    for (&state, count) in states {
+        if state == InstanceState::Failed {
+            counts.extend(outcome::failure_counts(graph, flow));
+        } else if count > 0 && state != InstanceState::Expired {
+            counts.push(format!("{count} {state}{}", note(state)));
+        }
+    }
+    let cleanup = if flow.cleaning_up { ", cleaning up after a cancel" } else { "" };
     let finished = match (&graph.finished_at, outcome::seconds(graph)) {
         (Some(at), Some(seconds)) => format!("{at}, after {seconds:.1} s"),
         (Some(at), None) => at.clone(),
@@ -111,7 +122,7 @@ fn summary(graph: &GraphView, report: Option<&GraphReport>) -> String {
     };
     let mut rows = vec![
         ("graph", graph.id.clone()),
-        ("state", format!("{}{}", graph.state, run.unwrap_or_default())),
+        ("state", format!("{}{}{cleanup}", graph.state, run.unwrap_or_default())),
         ("nodes", format!("{}: {}", nodes.total, counts.join(", "))),
         (
             "submitted",
@@ -119,33 +130,53 @@ fn summary(graph: &GraphView, report: Option<&GraphReport>) -> String {
         ),
         ("finished", finished),
     ];
+    rows.extend((flow.children > 0).then(|| ("sub-graphs", format!("{} started", flow.children))));
+    if graph.state == "cancelled" && flow.cleanup_left > 0 {
+        rows.push(("clean-up", format!("{} with `when: always` cancelled", count(flow.cleanup_left.into(), "node"))));
+    }
     rows.extend(details.and_then(|details| details.max_parallel).map(|most| ("max parallel", most.to_string())));
     rows.extend(report.and_then(|report| report.bundle.clone()).map(|digest| ("bundle", digest)));
     rows.extend(
         report.filter(|report| report.archived).map(|_| ("archived", format!("as {}@{}", graph.id, graph.number))),
     );
     let mut text = table::fields(&rows);
-    text.push_str(&outcome::problem_lines(graph));
+    text.push_str(&outcome::problem_lines(graph, flow));
+    // Without a report, the caller follows the graph, and its watch prints the approvals.
+    if report.is_some() {
+        let approvals =
+            flow.pending_approvals.iter().map(outcome::approval).chain(outcome::more_approvals(graph, flow));
+        text.extend(approvals.map(|line| format!("  {line}\n")));
+    }
     text.extend(report.and_then(|report| report.masked_results.as_ref()).map(outcome::masking));
     text
 }
 
-fn listing(nodes: &[NodeView]) -> String {
+fn listing(nodes: &[ListedNode]) -> String {
     let mut table = Table::new(&["node", "state", "tool", "class", "attempts", "forager", "reason"]);
-    for node in nodes {
+    for ListedNode { node, flow } in nodes {
         let state = match &node.instances {
             Some(counts) => format!("{} ({} of {} succeeded)", node.state, counts.succeeded, counts.total),
             None => node.state.clone(),
         };
         table.row([
             node.id.clone(),
-            state,
+            if flow.tolerated { format!("{state}, tolerated") } else { state },
             node.tool.clone(),
-            node.class.clone(),
+            or_dash(Some(&node.class).filter(|_| flow.approval.is_none() && flow.sub_graph.is_none())),
             if node.instances.is_some() { "-".to_owned() } else { node.attempts.to_string() },
             or_dash(node.forager.as_ref()),
-            table::shortened(node.reason.as_deref().unwrap_or(""), 80),
+            table::shortened(&flow_reason(flow).or_else(|| node.reason.clone()).unwrap_or_default(), 80),
         ]);
     }
     table.render()
+}
+
+fn flow_reason(flow: &NodeFlow) -> Option<String> {
+    if let Some(failure) = flow.sub_graph.as_ref().and_then(|it| it.failure.as_ref()) {
+        return Some(format!("see {}", failure.id));
+    }
+    if let Some(approval) = flow.approval.as_ref().filter(|it| it.pending) {
+        return Some(format!("waits for approval: {}", approval.prompt));
+    }
+    flow.condition.as_ref().filter(|it| it.verdict == Some(false)).map(|it| format!("false: {}", it.expression))
 }

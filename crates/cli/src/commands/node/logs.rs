@@ -21,6 +21,8 @@ use crate::output::{hints, words};
 /// The forager that ran the attempt keeps its log on disk: up to 1 MiB, from the beginning and the end. If the cluster has
 /// an object store, the log is also kept there. Without --attempt or --fence, prints the log of the latest attempt. Control
 /// characters are escaped on a terminal; a pipe or file gets the exact bytes.
+///
+/// For a node with a sub-graph, prints the log of the node that failed in it.
 #[derive(Debug, Args)]
 #[command(after_long_help = include_str!("../../help/node-logs.txt"))]
 pub(super) struct Logs {
@@ -40,6 +42,40 @@ pub(super) struct Logs {
 
 impl Logs {
     pub(super) async fn run(&self, client: &Client, console: &Console) -> anyhow::Result<Exit> {
+        match self.failed_inner_node(client).await? {
+            Some(node) => {
+                console.info(&format!("the sub-graph of {} failed at {}; its log follows", self.node.node, node.node));
+                Self { node, ..*self }.print(client, console).await
+            }
+            None => self.print(client, console).await,
+        }
+    }
+
+    /// The node whose log stands in for that of a node with `graph`. Fails for a node that never has a log.
+    async fn failed_inner_node(&self, client: &Client) -> anyhow::Result<Option<NodePath>> {
+        let NodePath { graph, node } = &self.node;
+        // The attempts are cheaper to read than a node with large arguments.
+        let report = match client.attempts(graph, node).await {
+            Ok(page) if !page.attempts.is_empty() => return Ok(None),
+            Ok(_) | Err(ClientError::Refused(_)) => client.node_report(graph, node).await,
+            Err(error) => return Err(error.into()),
+        };
+        let flow = match report {
+            Err(ClientError::Refused(_)) => return Ok(None), // `print` reports it, or waits for the instance
+            report => report?.flow,
+        };
+        let advice = match flow.sub_graph.map(|it| it.failure) {
+            Some(Some(failure)) => return Ok(Some(NodePath { graph: graph.clone(), node: failure.id })),
+            Some(None) => format!("it runs a sub-graph; `{}` lists its nodes", hints::sub_graph(graph, node)),
+            None if flow.approval.is_some() => {
+                format!("it is an approval; see `antfarm node show {}`", hints::path(graph, node))
+            }
+            None => return Ok(None),
+        };
+        Err(Stop::refused(format!("{graph}/{node} has no log, because {advice}")))
+    }
+
+    async fn print(&self, client: &Client, console: &Console) -> anyhow::Result<Exit> {
         if self.follow {
             return follow::run(self, client, console).await;
         }

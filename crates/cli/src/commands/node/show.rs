@@ -1,7 +1,7 @@
 //! `antfarm node show`: a node's details and attempts.
 
 use antfarm_client::Client;
-use antfarm_client::views::{AttemptPage, AttemptView, NodeDetails, NodeReport, OlderView};
+use antfarm_client::views::{AnswerView, AttemptPage, AttemptView, NodeDetails, NodeFlow, NodeReport, OlderView};
 use clap::Args;
 use serde::Serialize;
 
@@ -50,11 +50,20 @@ impl Show {
         if view.stored.outputs.is_some() {
             console.hint(&format!("  its outputs: antfarm node files {}", hints::path(graph, node)));
         }
+        if let Some(sub_graph) = view.flow.sub_graph.as_ref().filter(|it| it.started > 0) {
+            console.hint(&format!("  its nodes:   {}", hints::sub_graph(graph, node)));
+            if let Some(failure) = &sub_graph.failure {
+                console.hint(&format!("  the failure: antfarm node show {}", hints::path(graph, &failure.id)));
+            }
+        }
+        if view.flow.approval.is_some_and(|it| it.pending) && view.details.node.instances.is_none() {
+            console.hint(&format!("  approve it:  antfarm node approve {}", hints::path(graph, node)));
+        }
         Ok(Exit::Done)
     }
 }
 
-fn summary(NodeReport { details, stored }: &NodeReport) -> String {
+fn summary(NodeReport { details, stored, flow }: &NodeReport) -> String {
     let NodeDetails { node, requirements } = details;
     let state = match &node.instances {
         Some(counts) => format!("{}; {} of {} instances succeeded", node.state, counts.succeeded, counts.total),
@@ -62,10 +71,13 @@ fn summary(NodeReport { details, stored }: &NodeReport) -> String {
     };
     let mut rows = vec![
         ("node", format!("{}/{}", node.graph, node.id)),
-        ("state", state),
-        ("tool", format!("{} ({}, {})", node.tool, node.class, node.effects)),
-        ("limits", format!("{} per attempt, {} retries", node.timeout, node.retries)),
+        ("state", if flow.tolerated { format!("{state} (optional, tolerated)") } else { state }),
     ];
+    if flow.approval.is_none() && flow.sub_graph.is_none() {
+        rows.push(("tool", format!("{} ({}, {})", node.tool, node.class, node.effects)));
+        rows.push(("limits", format!("{} per attempt, {} retries", node.timeout, node.retries)));
+    }
+    rows.extend(flow_rows(flow));
     let mut optional = |name, value: Option<String>| rows.extend(value.map(|value| (name, value)));
     optional("reason", node.reason.clone());
     optional("pin", node.pin.clone());
@@ -78,6 +90,33 @@ fn summary(NodeReport { details, stored }: &NodeReport) -> String {
     optional("result", node.result.as_ref().map(|result| shortened(&result.to_string(), MAX_JSON_CHARS)));
     optional("outputs", stored.outputs.map(words::files));
     table::fields(&rows)
+}
+
+fn flow_rows(flow: &NodeFlow) -> impl Iterator<Item = (&'static str, String)> {
+    let (condition, approval, sub_graph) = (flow.condition.as_ref(), flow.approval.as_ref(), flow.sub_graph.as_ref());
+    let values = condition.iter().flat_map(|it| &it.values).map(|it| format!("{} is {}", it.path, it.value));
+    let rows = [
+        ("description", flow.description.clone()),
+        ("parent", flow.parent.clone()),
+        ("optional", flow.optional.then(|| "yes".to_owned())),
+        ("when", flow.when.clone()),
+        ("if", condition.map(|it| it.expression.clone())),
+        ("verdict", condition.and_then(|it| it.verdict).map(|verdict| verdict.to_string())),
+        ("values", Some(table::lines(values))),
+        ("approval", approval.map(|it| it.prompt.clone())),
+        ("tokens", approval.map(|it| it.tokens.join(", "))),
+        ("answer", approval.and_then(|it| it.answer.as_ref()).map(answer)),
+        ("sub-graphs", sub_graph.map(|it| format!("{} started", it.started))),
+        ("failure in", sub_graph.and_then(|it| it.failure.as_ref()).map(|failure| failure.id.clone())),
+    ];
+    rows.into_iter().filter_map(|(name, value)| Some((name, value.filter(|value| !value.is_empty())?)))
+}
+
+/// The token comes before the texts that the request chose, so that they cannot imitate it.
+fn answer(AnswerView { approved, by, token, why, at }: &AnswerView) -> String {
+    let token = token.as_ref().map(|token| format!(" with the token {token}")).unwrap_or_default();
+    let (verb, colon) = (if *approved { "approved" } else { "rejected" }, if why.is_empty() { "" } else { ": " });
+    format!("{verb} at {at}{token} by {}{colon}{why}", escape::line(by))
 }
 
 fn listing(page: &AttemptPage) -> String {

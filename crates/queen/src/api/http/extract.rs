@@ -3,7 +3,7 @@
 use std::convert::Infallible;
 use std::fmt::Display;
 
-use antfarm_api::requests::{CommonQuery, GraphFilter, NoQuery, Page, SearchQuery};
+use antfarm_api::requests::{CommonQuery, NoQuery, Page, SearchQuery};
 use axum::extract::{FromRequestParts, Query};
 use axum::http::Uri;
 use axum::http::request::Parts;
@@ -50,9 +50,12 @@ fn without_consistency(uri: &Uri) -> Result<Uri, Problem> {
     without(uri, &["consistency"])
 }
 
-/// Parses the query of the list of graphs.
-pub(crate) fn graph_query(uri: &Uri) -> Result<(Page, GraphFilter), Problem> {
-    Ok((query(&without(&without_consistency(uri)?, &GraphFilter::KEYS)?)?, query(uri)?))
+/// Parses a query of two parts. `keys` belong to `B`, and all others to `A`.
+pub(crate) fn split_query<A: DeserializeOwned, B: DeserializeOwned>(
+    uri: &Uri,
+    keys: &[&str],
+) -> Result<(A, B), Problem> {
+    Ok((query(&without(&without_consistency(uri)?, keys)?)?, query(uri)?))
 }
 
 /// Parses the query of a list in the archive. The text to search for is empty by default.

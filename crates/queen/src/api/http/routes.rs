@@ -25,8 +25,8 @@ use crate::api::Api;
 use crate::api::resources::cluster::{self, backup, members, overview, restore, stored_backups, upgrade};
 use crate::api::resources::drills::{self, faults};
 use crate::api::resources::foragers::{self, session};
-use crate::api::resources::graphs::{self, durations, resume, retry, structure, submit, timeline};
-use crate::api::resources::nodes::{self, attempts, decide, explain, files, logs, results};
+use crate::api::resources::graphs::{self, cancel, durations, resume, retry, structure, submit, timeline};
+use crate::api::resources::nodes::{self, answer, attempts, decide, explain, files, logs, pending, results};
 use crate::api::resources::store::{self, prune};
 use crate::api::resources::{archive, bundles, dashboard, events, health, schedules, tokens, tools};
 
@@ -103,7 +103,7 @@ fn handler(operation: Operation) -> (Handler, Option<LeaderRoute>) {
         Operation::SubmitGraph => (Handler::new(submit::submit), submitted),
         Operation::ShowGraph => (Handler::new(graphs::show), current),
         Operation::DeleteGraph => (Handler::new(graphs::delete), current),
-        Operation::CancelGraph => (Handler::new(graphs::cancel), current),
+        Operation::CancelGraph => (Handler::new(cancel::post), current),
         Operation::PauseGraph => (Handler::new(graphs::pause), current),
         Operation::ResumeGraph => (Handler::new(resume::post), current),
         Operation::RetryGraph => (Handler::new(retry::post), current),
@@ -121,6 +121,9 @@ fn handler(operation: Operation) -> (Handler, Option<LeaderRoute>) {
         Operation::ListAttempts => (Handler::new(attempts::list), current),
         Operation::ShowLog => (Handler::new(logs::show), current),
         Operation::ReadLog => (Handler::new(logs::read), current),
+        Operation::ApproveNode => (Handler::new(answer::approve), current),
+        Operation::RejectNode => (Handler::new(answer::reject), current),
+        Operation::ListPending => (Handler::new(pending::list), current),
         Operation::DecideNode => (Handler::new(decide::post), current),
         Operation::ListSchedules => (Handler::new(schedules::list), current),
         Operation::ShowSchedule => (Handler::new(schedules::show), current),

@@ -1,6 +1,9 @@
-//! Routes that list, show, wait for, cancel, pause and delete graphs.
+//! Routes that list, show, wait for, pause and delete graphs.
 
+pub(crate) mod approvers;
+pub(crate) mod cancel;
 pub(crate) mod durations;
+mod flow;
 pub(crate) mod resubmit;
 pub(crate) mod resume;
 pub(crate) mod retry;
@@ -13,7 +16,7 @@ pub(crate) mod upload;
 use std::time::Duration;
 
 use antfarm_api::GraphState;
-use antfarm_api::requests::{GraphQuery, NoQuery, Order};
+use antfarm_api::requests::{GraphFilter, GraphQuery, NoQuery, Order, Page};
 use antfarm_api::views::{GraphDetails, GraphPage, GraphReport, GraphView};
 use antfarm_model::{GraphNo, Span};
 use antfarm_scheduler::{Command, Drill, GraphRecord};
@@ -24,7 +27,7 @@ use tokio::time::timeout;
 
 use self::snapshot::{GraphSnapshot, current_graph};
 use crate::api::Api;
-use crate::api::http::extract::{Params, graph_query, page_limit, state_filter};
+use crate::api::http::extract::{Params, page_limit, split_query, state_filter};
 use crate::api::http::indexed::Indexed;
 use crate::api::http::problem::Problem;
 use crate::convert::{ToApi, graph_view};
@@ -37,7 +40,7 @@ const MAX_SEARCHED: usize = 10_000;
 
 /// Lists graphs by submission time. The `after` cursor is a graph's sequence number.
 pub(crate) async fn list(api: Api, uri: Uri) -> Result<Json<GraphPage>, Problem> {
-    let (page, filter) = graph_query(&uri)?;
+    let (page, filter): (Page, GraphFilter) = split_query(&uri, &GraphFilter::KEYS)?;
     let limit = page_limit(&page)?;
     let wanted = state_filter(&page, GraphState::ALL)?;
     let after = page.after.as_deref().map(str::parse::<u64>).transpose();
@@ -85,21 +88,20 @@ pub(crate) async fn show(
     let (number, archived) = (snapshot.graph.no, snapshot.archived.as_deref());
     let submitted_by = api.read_source(archived, |state| state.submitter(number).map(ToString::to_string));
     let is_archived = archived.is_some();
-    let (graph, masked_results) =
-        api.build_view(snapshot, |snapshot| (snapshot.graph_view(), snapshot.masked_results())).await;
+    let (graph, masked_results, flow) =
+        api.build_view(snapshot, |it| (it.graph_view(), it.masked_results(), it.graph_flow())).await;
     let mut view = GraphReport::from(GraphDetails { graph, submitted_by, run, max_parallel });
     view.masked_results = masked_results;
+    view.flow = flow;
     view.archived = is_archived;
     view.bundle = bundle.map(|digest| digest.to_string());
     Ok(Indexed { at, view })
 }
 
-pub(crate) async fn cancel(api: Api, Path(id): Path<String>, _: NoQuery) -> Result<Indexed<GraphView>, Problem> {
-    change(&api, &id, |graph| Command::CancelGraph { graph }).await
-}
-
 pub(crate) async fn pause(api: Api, Path(id): Path<String>, _: NoQuery) -> Result<Indexed<GraphView>, Problem> {
-    change(&api, &id, |graph| Command::PauseGraph { graph }).await
+    let graph = api.unless_archived(&id, Api::graph_number).await?;
+    api.propose(Command::PauseGraph { graph }).await?;
+    api.graph_view(&id).await
 }
 
 /// Removes a finished graph. Its id stays reserved for the deduplication window.
@@ -110,12 +112,6 @@ pub(crate) async fn delete(api: Api, Path(id): Path<String>, _: NoQuery) -> Resu
         if is_canary { Drill::DEDUPE_WINDOW } else { api.shared.settings.current().policy.dedupe_window };
     api.propose(Command::RemoveGraph { graph, dedupe_window }).await?;
     Ok(StatusCode::NO_CONTENT)
-}
-
-async fn change(api: &Api, id: &str, command: fn(GraphNo) -> Command) -> Result<Indexed<GraphView>, Problem> {
-    let graph = api.unless_archived(id, Api::graph_number).await?;
-    api.propose(command(graph)).await?;
-    api.graph_view(id).await
 }
 
 impl Api {

@@ -1,61 +1,70 @@
 //! Routes that list and show nodes and their instances.
 
+pub(crate) mod answer;
 pub(crate) mod attempts;
 pub(crate) mod decide;
 pub(crate) mod explain;
 pub(crate) mod files;
 pub(crate) mod logs;
 mod manner;
+pub(crate) mod pending;
 pub(crate) mod results;
 mod transfers;
 pub(crate) mod wording;
 
 use antfarm_api::InstanceState;
-use antfarm_api::requests::{NoQuery, Page};
-use antfarm_api::views::NodePage;
+use antfarm_api::requests::{NoQuery, Page, ParentQuery};
+use antfarm_api::views::{ListedNode, ListedNodePage};
 use antfarm_model::Name;
 use antfarm_scheduler::InstanceId;
 use axum::Json;
 use axum::extract::Path;
+use axum::http::Uri;
 use axum::response::{IntoResponse as _, Response};
 
 use crate::api::Api;
-use crate::api::http::extract::{Params, page_limit, state_filter};
+use crate::api::http::extract::{page_limit, split_query, state_filter};
 use crate::api::http::problem::Problem;
 use crate::api::resources::graphs::snapshot::{GraphSnapshot, NodeRef};
 use crate::convert::ToApi;
 
 /// Lists nodes in submission order, with one item per array node. With `?state=`, lists individual instances.
-pub(crate) async fn list(
-    api: Api,
-    Path(id): Path<String>,
-    Params(page): Params<Page>,
-) -> Result<Json<NodePage>, Problem> {
+/// The nodes of sub-graphs come last, in the order in which those started.
+pub(crate) async fn list(api: Api, Path(id): Path<String>, uri: Uri) -> Result<Json<ListedNodePage>, Problem> {
+    let (page, ParentQuery { parent, .. }): (Page, _) = split_query(&uri, &["parent"])?;
     let limit = page_limit(&page)?;
     let wanted = state_filter(&page, InstanceState::ALL)?;
     let snapshot = api.find_graph(&id).await?;
-    let after = page.after.as_deref().map(|after| snapshot.node_ref(after)).transpose()?;
-    let (nodes, next) = api
-        .build_view(snapshot, move |snapshot| {
-            let after = after.map(key);
-            let mut node_refs: Box<dyn Iterator<Item = NodeRef>> = match wanted {
-                Some(state) => Box::new(in_state(snapshot, state)),
-                None => Box::new(snapshot.graph.shape().nodes().map(|(node, _)| snapshot.whole_node(node))),
-            };
-            let mut node_refs = node_refs.as_mut().filter(|node_ref| after.is_none_or(|after| key(*node_ref) > after));
-            let shown: Vec<NodeRef> = node_refs.by_ref().take(limit).collect();
-            let next = node_refs.next().and(shown.last()).map(|last| snapshot.name(*last));
-            (shown.into_iter().map(|node_ref| snapshot.node_view(node_ref)).collect(), next)
-        })
-        .await;
-    Ok(Json(NodePage { nodes, next }))
+    let after = page.after.as_deref().map(|after| snapshot.node_ref(after)).transpose()?.map(key);
+    let build = move |snapshot: &GraphSnapshot| {
+        let mut node_refs =
+            select(snapshot, parent.as_deref(), wanted)?.filter(|node_ref| Some(key(*node_ref)) > after);
+        let shown: Vec<NodeRef> = node_refs.by_ref().take(limit).collect();
+        let next = node_refs.next().and(shown.last()).map(|last| snapshot.name(*last));
+        let view = |node_ref| ListedNode { node: snapshot.node_view(node_ref), flow: snapshot.node_flow(node_ref) };
+        Ok(Json(ListedNodePage { nodes: shown.into_iter().map(view).collect(), next }))
+    };
+    api.build_view(snapshot, build).await
 }
 
-fn in_state(snapshot: &GraphSnapshot, state: InstanceState) -> impl Iterator<Item = NodeRef> {
-    snapshot
-        .instances()
-        .filter(move |(_, one)| snapshot.graph.state_of(one).to_api() == state)
-        .map(|(node_ref, _)| node_ref)
+fn select<'a>(
+    snapshot: &'a GraphSnapshot,
+    parent: Option<&str>,
+    state: Option<InstanceState>,
+) -> Result<Box<dyn Iterator<Item = NodeRef> + 'a>, Problem> {
+    let named = parent.filter(|parent| !parent.is_empty()).map(|parent| snapshot.node_ref(parent)).transpose()?;
+    let array = named.filter(|named| named.index.is_none());
+    let nodes: Box<dyn Iterator<Item = _>> = match (array, parent) {
+        (Some(array), _) => Box::new(std::iter::once(array.node)),
+        (None, Some(parent)) => Box::new(snapshot.nodes_below(parent)?.into_iter().flatten()),
+        (None, None) => Box::new(snapshot.numbers().filter(|node| snapshot.graph.instance_count(*node) > 0)),
+    };
+    if state.is_none() && array.is_none() {
+        return Ok(Box::new(nodes.map(|node| snapshot.whole_node(node))));
+    }
+    Ok(Box::new(snapshot.instances_of(nodes).filter_map(move |(node_ref, one)| {
+        state.is_none_or(|state| snapshot.graph.state_of(one).to_api() == state).then_some(node_ref)
+    })))
 }
 
 /// The sort key for paging. A whole array node sorts after its instances.
@@ -69,6 +78,9 @@ pub(crate) async fn show(api: Api, Path((id, node)): Path<(String, String)>, _: 
     let instance = InstanceId { graph: snapshot.graph.no, node: node_ref.node, index: node_ref.index.unwrap_or(0) };
     if api.read_source(snapshot.archived.as_deref(), |state| state.has_large_arguments(instance)) {
         return api.run_with_parse_permit(move || Json(snapshot.node_report(node_ref)).into_response()).await;
+    }
+    if snapshot.graph.shape().options(node_ref.node).condition.is_some() {
+        return Ok(api.shared.env.blocking(move || Json(snapshot.node_report(node_ref)).into_response()).await);
     }
     Ok(Json(api.build_view(snapshot, move |snapshot| snapshot.node_report(node_ref)).await).into_response())
 }

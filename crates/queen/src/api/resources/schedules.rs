@@ -22,6 +22,7 @@ use crate::api::Api;
 use crate::api::http::extract::{Params, page_limit, state_filter};
 use crate::api::http::problem::{Kind, Problem};
 use crate::api::resources::bundles::query_digest;
+use crate::api::resources::graphs::approvers::Approvers;
 use crate::api::resources::graphs::submit::{unknown_tools_in_graph, unknown_tools_in_tree};
 use crate::api::resources::store::requirements::first_producer;
 use crate::capacity::watermarks::Demand;
@@ -67,12 +68,14 @@ pub(crate) async fn put(
     let may_expand = document::may_expand(&body);
     let read = move || read(&body, &options, &limits, &tools, now);
     let read = if may_expand { api.run_with_parse_permit(read).await? } else { api.shared.env.blocking(read).await };
-    let Checked { schedule, mut warnings, run_node, producer, level_3_feature } = read.map_err(Problem::invalid)?;
+    let Checked { schedule, mut warnings, run_node, producer, level_3_feature, approvers } =
+        read.map_err(Problem::invalid)?;
     if let Some(feature) = level_3_feature {
         api.require_level(FeatureLevel::V3, &feature).await?;
     }
     let about_timing = antfarm_calendar::warnings(&schedule.timing, &schedule.timezone, now);
     warnings.extend(run_node.and_then(|node| api.shell_warning(&node)));
+    warnings.extend(api.approver_warnings(&approvers, now));
 
     let is_same = |old: &ScheduleRecord| **old.definition() == schedule && old.bundle() == bundle;
     let is_stored = api.shared.replica.read(|state| state.schedule(&id).is_some_and(is_same));
@@ -153,6 +156,7 @@ struct Checked {
     producer: Option<Name>,
     /// Describes text in the schedule that an older leader could not parse.
     level_3_feature: Option<String>,
+    approvers: Approvers,
 }
 
 /// Parses and validates a schedule. The graph of its next run gets the same checks as a submission.
@@ -196,5 +200,12 @@ fn read(
         None => schedule.level_3_field(limits).map(|field| format!("`{field}` in a schedule")),
     };
     let warnings = [file.graph_warnings(), graph.warnings(time.at)].concat();
-    Ok(Checked { schedule, warnings, run_node, producer: first_producer(&graph), level_3_feature })
+    Ok(Checked {
+        schedule,
+        warnings,
+        run_node,
+        producer: first_producer(&graph),
+        level_3_feature,
+        approvers: Approvers::of(&graph),
+    })
 }

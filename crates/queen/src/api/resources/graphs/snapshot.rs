@@ -9,11 +9,12 @@ use antfarm_api::views::{
     StoredFiles, TroubleView,
 };
 use antfarm_model::{Dependency, ForagerNo, InstanceName, LogIndex, Name, NodeNo};
-use antfarm_scheduler::{GraphRecord, Instance, InstanceId, InstanceState, State};
+use antfarm_scheduler::{GraphRecord, Instance, InstanceId, InstanceState, Instances, Stage, State};
 
 use crate::api::Api;
 use crate::api::http::problem::Problem;
 use crate::api::resources::archive::lookup::{Loaded, split_reference};
+use crate::api::resources::nodes::pending::asking;
 use crate::api::resources::nodes::wording::for_display;
 use crate::convert::{ToApi, graph_view, label_map};
 
@@ -23,19 +24,18 @@ const MAX_INLINE: u32 = 20_000;
 /// Maximum number of dependencies listed for a node.
 const MAX_DEPENDENCIES: usize = 100;
 
-/// Maximum number of failed, expired or undecided instances listed for a graph.
-const MAX_NEEDING_ATTENTION: usize = 5;
+/// Maximum number of instances in each list of a graph's view.
+pub(super) const MAX_LISTED: usize = 5;
 
-/// Maximum number of instances with a masked result listed for a graph.
-const MAX_MASKED: usize = 5;
-
-/// A snapshot of one graph. Taking one costs O(instances / 256).
+/// A snapshot of one graph. Taking one costs O(instances / 256 + pending approvals).
 pub(crate) struct GraphSnapshot {
     pub(crate) graph: GraphRecord,
     /// The last log index applied to the snapshot.
     pub(crate) at: LogIndex,
     /// Set if the graph was read from the archive.
     pub(crate) archived: Option<Arc<Loaded>>,
+    /// The instances that wait for an answer.
+    pub(super) asking: Vec<Instances>,
     foragers: BTreeMap<ForagerNo, Name>,
     args_limit: usize,
 }
@@ -80,7 +80,8 @@ impl GraphSnapshot {
     pub(crate) fn of(state: &State, id: &str) -> Result<Self, Problem> {
         let graph = current_graph(state, id)?.clone();
         let foragers = state.foragers().map(|forager| (forager.no, forager.name.clone())).collect();
-        Ok(Self { graph, at: state.applied().index, archived: None, foragers, args_limit: state.args_limit() })
+        let (at, asking) = (state.applied().index, asking(state, graph.no));
+        Ok(Self { graph, at, archived: None, asking, foragers, args_limit: state.args_limit() })
     }
 
     pub(crate) fn of_archived(loaded: Arc<Loaded>, id: &str, at: LogIndex) -> Result<Self, Problem> {
@@ -95,6 +96,11 @@ impl GraphSnapshot {
         let graph = &shape.graph().id;
         let node = shape.node_named(name.node.as_str());
         let node = node.ok_or_else(|| {
+            if let Some(parent) = self.unstarted_parent(&name.node) {
+                return Problem::not_found(format!(
+                    "there is no node {text}: the sub-graph of {parent} has not started"
+                ));
+            }
             Problem::not_found(format!(
                 "the graph {graph} has no node {}: `antfarm graph show {graph} --nodes` lists them",
                 name.node
@@ -125,7 +131,19 @@ impl GraphSnapshot {
 
     /// All instances in order.
     pub(crate) fn instances(&self) -> impl Iterator<Item = (NodeRef, &Instance)> {
-        self.graph.shape().nodes().flat_map(move |(node, _)| {
+        self.instances_of(self.numbers())
+    }
+
+    /// All node numbers. Those of a sub-graph that a retry has discarded have no node and no instances.
+    pub(crate) fn numbers(&self) -> impl Iterator<Item = NodeNo> + use<> {
+        (0..).map(NodeNo).take(self.graph.shape().node_count())
+    }
+
+    pub(crate) fn instances_of(
+        &self,
+        nodes: impl Iterator<Item = NodeNo>,
+    ) -> impl Iterator<Item = (NodeRef, &Instance)> {
+        nodes.flat_map(move |node| {
             (0..self.graph.instance_count(node)).filter_map(move |index| {
                 Some((NodeRef { node, index: Some(index) }, self.graph.instance(node, index)?))
             })
@@ -217,7 +235,9 @@ impl GraphSnapshot {
     pub(crate) fn node_report(&self, node_ref: NodeRef) -> NodeReport {
         let requires = label_map(self.graph.shape().requires(node_ref.node).map(AsRef::as_ref));
         let details = NodeDetails { node: self.detailed_node_view(node_ref), requirements: Requirements { requires } };
-        NodeReport { details, stored: StoredFiles { outputs: self.outputs(node_ref) } }
+        let mut flow = self.node_flow(node_ref);
+        flow.condition = self.condition_with_values(node_ref);
+        NodeReport { details, stored: StoredFiles { outputs: self.outputs(node_ref) }, flow }
     }
 
     /// The indexes of the instances that `node_ref` selects.
@@ -227,9 +247,9 @@ impl GraphSnapshot {
 
     /// The committed outputs of an instance, or their sum for a whole array node. `None` if no instance has any.
     pub(crate) fn outputs(&self, node_ref: NodeRef) -> Option<OutputsView> {
-        self.graph.shape().files(node_ref.node)?;
+        self.graph.shape().has_outputs().then_some(())?;
         self.indexes(node_ref)
-            .filter_map(|index| self.graph.instance(node_ref.node, index)?.outputs())
+            .filter_map(|index| self.graph.producer(node_ref.node, index)?.outputs())
             .map(|outputs| OutputsView { files: outputs.files.into(), bytes: outputs.bytes })
             .reduce(|sum, one| OutputsView { files: sum.files + one.files, bytes: sum.bytes.saturating_add(one.bytes) })
     }
@@ -249,29 +269,39 @@ impl GraphSnapshot {
         let mut counts = CountsView::default();
         let number = self.graph.instance_count(node_ref.node);
         (0..number).filter_map(state_of).for_each(|state| counts.count(state.to_api(), 1));
+        // Items that the node's `if` filtered out do not make the others look skipped.
+        let is_filtered =
+            |index| self.graph.instance(node_ref.node, index).is_some_and(|it| it.stage() == Stage::Filtered);
+        if counts.skipped > 0
+            && counts.succeeded > 0
+            && (0..number).all(|index| is_filtered(index) || state_of(index) == Some(InstanceState::Succeeded))
+        {
+            return (InstanceState::Succeeded, Some(counts));
+        }
         let least_advanced = STATE_PRECEDENCE.into_iter().find(|state| counts.of(state.to_api()) > 0);
         (least_advanced.unwrap_or_default(), Some(counts))
     }
 
     pub(crate) fn masked_results(&self) -> Option<MaskedResults> {
         let count = self.graph.masked_results();
-        let masked = self.instances().filter(|(_, one)| one.has_masked_result()).take(count.min(MAX_MASKED));
+        let masked = self.instances().filter(|(_, one)| one.has_masked_result()).take(count.min(MAX_LISTED));
         (count > 0).then(|| MaskedResults { count, first: masked.map(|(node_ref, _)| self.name(node_ref)).collect() })
     }
 
     pub(crate) fn graph_view(&self) -> GraphView {
         let mut view = graph_view(&self.graph);
         if NEEDS_ATTENTION.iter().any(|state| view.nodes.of(state.to_api()) > 0) {
-            let needing_attention =
-                self.instances().filter(|(_, one)| NEEDS_ATTENTION.contains(&one.state)).take(MAX_NEEDING_ATTENTION);
-            let to_view = |(node_ref, one): (NodeRef, &Instance)| TroubleView {
-                id: self.name(node_ref),
-                state: one.state.to_api().into(),
-                reason: one.text.as_deref().map(for_display),
-            };
-            view.troubles = needing_attention.map(to_view).collect();
+            let troubles = self.instances().filter(|(node_ref, one)| {
+                NEEDS_ATTENTION.contains(&one.state) && self.excuse(*node_ref, one.state).is_none()
+            });
+            view.troubles = troubles.take(MAX_LISTED).map(|(node_ref, one)| self.trouble(node_ref, one)).collect();
         }
         view
+    }
+
+    pub(super) fn trouble(&self, node_ref: NodeRef, instance: &Instance) -> TroubleView {
+        let reason = instance.text.as_deref().map(for_display);
+        TroubleView { id: self.name(node_ref), state: instance.state.to_api().into(), reason }
     }
 }
 

@@ -13,6 +13,7 @@ use axum::http::{HeaderMap, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
 
+use super::approvers::Approvers;
 use super::resubmit::was_removed;
 use super::upload::{acquire_permit, part_bytes};
 use crate::api::http::extract::Params;
@@ -52,7 +53,7 @@ pub(crate) async fn submit(
     };
     let is_small = body.len() <= MAX_INLINE_BYTES && !document::may_expand(&body);
     let read = if is_small { read() } else { api.run_with_parse_permit(read).await? };
-    let ParsedGraph { id, bytes, demand, mut warnings, run_node, producer, requirements } =
+    let ParsedGraph { id, bytes, demand, mut warnings, run_node, producer, requirements, approvers } =
         read.map_err(Problem::invalid)?;
     if has_bundle || producer.is_some() {
         api.require_files_level().await?;
@@ -63,6 +64,7 @@ pub(crate) async fn submit(
     }
     warnings.extend(run_node.and_then(|node| api.shell_warning(&node)));
     warnings.extend(requirements.iter().filter_map(|(labels, node)| api.label_warning(node, labels)));
+    warnings.extend(api.approver_warnings(&approvers, now));
     drop(body);
     let commit = api.commit_graph(&id, bytes, demand, part_bytes(&limits));
     let new = if planted(Bug::AckBeforeCommit) {
@@ -178,6 +180,7 @@ pub(crate) struct ParsedGraph {
     producer: Option<Name>,
     /// Each distinct set of required labels, with the first node that requires it.
     requirements: BTreeMap<Arc<Labels>, Name>,
+    approvers: Approvers,
 }
 
 /// Parses and validates a graph. On failure, returns all errors, including unknown tools.
@@ -211,6 +214,7 @@ pub(crate) fn read(
                 run_node,
                 producer: first_producer(&graph),
                 requirements,
+                approvers: Approvers::of(&graph),
             })
         }
         Ok((graph, _)) => {

@@ -27,22 +27,12 @@ pub(crate) async fn post(
     body: Bytes,
 ) -> Result<Json<DecidedNode>, Problem> {
     let request: DecideRequest = json(&body)?;
-    let snapshot = api.unless_archived(&id, Api::snapshot).await?;
-    let (node_ref, instance) = (snapshot.node_ref(&node)?, snapshot.instance_id(&node)?);
-    drop(snapshot);
+    let instance = api.unless_archived(&id, Api::snapshot).await?.instance_id(&node)?;
     let verdict = match (request.verdict, request.result) {
         (Requested::Retry, None) => Verdict::Retry { assume_ended: request.assume_ended },
         (Requested::Fail, None) => Verdict::Fail,
         (Requested::Succeed, result) => {
-            let result = result.as_ref().map_or("null", JsonText::as_str);
-            let limit = Size(api.shared.settings.current().limits.result_bytes.into());
-            if result.len() as u64 > limit.0 {
-                return Err(Problem::bad_request(format!(
-                    "result has {} bytes; at most {limit} are accepted",
-                    result.len()
-                )));
-            }
-            Verdict::Succeed { result: result.into() }
+            Verdict::Succeed { result: api.bounded_result("result", result.as_ref().map_or("null", JsonText::as_str))? }
         }
         (Requested::Retry | Requested::Fail, Some(_)) => {
             return Err(Problem::bad_request("result is only allowed with the verdict succeed"));
@@ -57,11 +47,25 @@ pub(crate) async fn post(
         why: bounded_text("why", &request.why, "no reason was given")?,
     };
     let reply = api.propose(Command::Decide(decision)).await?;
-    let snapshot = api.snapshot(&id)?;
-    Ok(Json(DecidedNode { new: reply == Reply::Decided { new: true }, node: snapshot.detailed_node_view(node_ref) }))
+    api.decided_node(&id, &node, &reply)
 }
 
 impl Api {
+    /// Resolves the name again, because a retry may have discarded the node since the command was applied.
+    pub(super) fn decided_node(&self, id: &str, node: &str, reply: &Reply) -> Result<Json<DecidedNode>, Problem> {
+        let snapshot = self.snapshot(id)?;
+        let node = snapshot.detailed_node_view(snapshot.node_ref(node)?);
+        Ok(Json(DecidedNode { new: *reply == Reply::Decided { new: true }, node }))
+    }
+
+    pub(super) fn bounded_result(&self, name: &str, json: &str) -> Result<Arc<str>, Problem> {
+        let (bytes, limit) = (json.len() as u64, Size(self.shared.settings.current().limits.result_bytes.into()));
+        if bytes > limit.0 {
+            return Err(Problem::bad_request(format!("{name} has {bytes} bytes; at most {limit} are accepted")));
+        }
+        Ok(json.into())
+    }
+
     /// The `by` text to record for a decision. A client can claim any name, so this adds the name of the client's
     /// token.
     fn decider(&self, claimed: &str) -> Result<Arc<str>, Problem> {
@@ -74,7 +78,7 @@ impl Api {
     }
 }
 
-fn bounded_text(name: &str, text: &str, otherwise: &str) -> Result<Arc<str>, Problem> {
+pub(super) fn bounded_text(name: &str, text: &str, otherwise: &str) -> Result<Arc<str>, Problem> {
     match text.len() {
         0 => Ok(otherwise.into()),
         1..=MAX_TEXT_BYTES => Ok(text.into()),

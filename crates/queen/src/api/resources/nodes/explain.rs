@@ -2,7 +2,7 @@
 
 use antfarm_api::Reason;
 use antfarm_api::requests::NoQuery;
-use antfarm_api::views::{ExplanationView, ObstacleView};
+use antfarm_api::views::{ConditionView, ExplanationView, ObstacleView};
 use antfarm_scheduler::{Instance, InstanceId, InstanceState, Obstacle, explain, explain_dependencies};
 use axum::Json;
 use axum::extract::Path;
@@ -10,7 +10,7 @@ use axum::extract::Path;
 use super::wording::for_display;
 use crate::api::Api;
 use crate::api::http::problem::Problem;
-use crate::api::resources::graphs::snapshot::NodeRef;
+use crate::api::resources::graphs::snapshot::{GraphSnapshot, NodeRef};
 use crate::convert::ToApi;
 
 const NO_FORAGERS: &str = "If foragers are running, read their logs: they refuse the queens of another cluster, including \
@@ -34,20 +34,27 @@ pub(crate) async fn show(
     let node_ref = snapshot.node_ref(&node)?;
     let archived = snapshot.archived.clone();
     let (liveness, now) = api.shared.published_liveness().ok_or_else(Problem::no_leader)?;
-    let (instance, name, found, is_masked) = api
-        .build_view(snapshot, move |snapshot| {
-            let graph = &snapshot.graph;
-            let index = node_ref.index.unwrap_or_else(|| {
-                let instances = (0..).map_while(|index| graph.instance(node_ref.node, index));
-                most_relevant(instances.map(|one| (graph.state_of(one), one.has_masked_result())))
-            });
-            let instance = InstanceId { graph: graph.no, node: node_ref.node, index };
-            let state = graph.instance(node_ref.node, index).map(|one| graph.state_of(one));
-            let name = snapshot.name(NodeRef { index: Some(index), ..node_ref });
-            let is_masked = graph.instance(node_ref.node, index).is_some_and(Instance::has_masked_result);
-            (instance, name, explain_dependencies(graph, now, instance).zip(state), is_masked)
-        })
-        .await;
+    // A skipped instance may be explained by the condition of an earlier node.
+    let may_read_results = snapshot.graph.shape().options(node_ref.node).condition.is_some()
+        || snapshot.graph.counts().of(InstanceState::Skipped) > 0;
+    let build = move |snapshot: &GraphSnapshot| {
+        let graph = &snapshot.graph;
+        let index = node_ref.index.unwrap_or_else(|| {
+            let instances = (0..).map_while(|index| graph.instance(node_ref.node, index));
+            most_relevant(instances.map(|one| (graph.state_of(one), one.has_masked_result())))
+        });
+        let instance = InstanceId { graph: graph.no, node: node_ref.node, index };
+        let state = graph.instance(node_ref.node, index).map(|one| graph.state_of(one));
+        let name = snapshot.name(NodeRef { index: Some(index), ..node_ref });
+        let is_masked = graph.instance(node_ref.node, index).is_some_and(Instance::has_masked_result);
+        let condition = snapshot.condition_with_values(NodeRef { index: Some(index), ..node_ref });
+        (instance, name, explain_dependencies(graph, now, instance).zip(state), is_masked, condition)
+    };
+    let (instance, name, found, is_masked, condition) = if may_read_results {
+        api.shared.env.blocking(move || build(&snapshot)).await
+    } else {
+        api.build_view(snapshot, build).await
+    };
     let policy = api.shared.settings.current().policy;
     let found = found.or_else(|| {
         api.read_source(archived.as_deref(), |state| {
@@ -90,10 +97,23 @@ pub(crate) async fn show(
         view.explanation = format!("assignments are on hold: {shortage}");
         view.change = Some(format!("assignments resume when you {}", shortage.remedy()));
     }
+    view.explanation.extend(condition.and_then(|condition| condition_line(&condition, state)));
     if archived.is_some() {
         view.change = view.change.map(|_| ARCHIVED.to_owned());
     }
     Ok(Json(view))
+}
+
+/// A line about a condition that was true or failed. A false one is the reason itself.
+fn condition_line(condition: &ConditionView, state: InstanceState) -> Option<String> {
+    let verdict = match condition.verdict {
+        Some(true) => " is true",
+        None if state == InstanceState::Failed => "",
+        Some(false) | None => return None,
+    };
+    let values: Vec<String> = condition.values.iter().map(|it| format!("{} is {}", it.path, it.value)).collect();
+    let values = if values.is_empty() { String::new() } else { format!(" ({})", values.join(", ")) };
+    Some(format!("\nits condition{verdict}: {}{values}", condition.expression))
 }
 
 fn most_relevant(states: impl Iterator<Item = (InstanceState, bool)>) -> u32 {

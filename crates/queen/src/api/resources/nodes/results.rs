@@ -2,7 +2,7 @@
 
 use antfarm_api::requests::{NoQuery, Page};
 use antfarm_api::views::{JsonText, ResultPage, ResultView};
-use antfarm_scheduler::InstanceState;
+use antfarm_scheduler::{InstanceState, Stage};
 use axum::Json;
 use axum::extract::Path;
 use axum::http::header;
@@ -16,7 +16,8 @@ use crate::api::resources::graphs::snapshot::{GraphSnapshot, NodeRef};
 /// Maximum total size of the results in a page or an array's list. The first result of a page may exceed it.
 const MAX_BYTES: usize = 8 << 20;
 
-/// Returns a result unchanged. For a whole array node, returns a list of the results in index order.
+/// Returns a result unchanged. For a whole array node, returns a list of the results in index order, with
+/// `null` for a filtered item or a tolerated failure.
 pub(crate) async fn show(api: Api, Path((id, node)): Path<(String, String)>, _: NoQuery) -> Result<Response, Problem> {
     let snapshot = api.find_graph(&id).await?;
     let node_ref = snapshot.node_ref(&node)?;
@@ -43,7 +44,8 @@ fn result(snapshot: &GraphSnapshot, node_ref: NodeRef) -> Result<String, Problem
         if index > 0 {
             list.push(',');
         }
-        list.push_str(one(index)?);
+        let stage = snapshot.graph.instance(node_ref.node, index).map(antfarm_scheduler::Instance::stage);
+        list.push_str(if matches!(stage, Some(Stage::Filtered | Stage::Tolerated)) { "null" } else { one(index)? });
         if list.len() > MAX_BYTES {
             let limit = MAX_BYTES >> 20;
             return Err(Problem::bad_request(format!(

@@ -6,9 +6,13 @@ use antfarm_scheduler::{ForagerState, Refusal, Rule, State};
 use crate::api::Api;
 use crate::api::http::problem::{Kind, Problem};
 
-/// The first node with `outputs`. A graph needs the store only if it has one, because every input is an output.
+/// The first node with `outputs`, also in its sub-graph. A graph needs the store only if it has one, because
+/// every input is an output.
 pub(crate) fn first_producer(graph: &GraphDefinition) -> Option<Name> {
-    let producer = graph.nodes.iter().find(|node| node.files.as_ref().is_some_and(|files| !files.outputs.is_empty()));
+    let producer = graph.nodes.iter().find(|node| {
+        node.files.as_ref().is_some_and(|files| !files.outputs.is_empty())
+            || node.sub_graph().is_some_and(|graph| graph.uses_store)
+    });
     producer.map(|node| node.id.clone())
 }
 

@@ -30,11 +30,33 @@ pub(super) struct Evidence {
     undecided: BTreeMap<InstanceId, Undecided>,
     /// Nodes with a reported attempt that matches no current instance, because the `for_each` list may have changed.
     /// The attempt could belong to any of the node's items.
-    unmatched: BTreeMap<(GraphNo, NodeNo), Reported>,
+    unmatched: BTreeMap<(GraphNo, Family), Reported>,
     truncated: bool,
 }
 
+/// The nodes that an unmatched attempt may belong to.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+enum Family {
+    Submitted(NodeNo),
+    /// One node of a sub-graph for all items: its name without indexes.
+    Inner(String),
+    /// Every node of a sub-graph, if the forager has no record of the name.
+    AnyInner,
+}
+
+impl Family {
+    fn of(graph: &GraphRecord, node: NodeNo, name: Option<&str>) -> Self {
+        if (node.0 as usize) < graph.shape().submitted_count() {
+            return Self::Submitted(node);
+        }
+        name.map_or(Self::AnyInner, |name| {
+            Self::Inner(name.split('.').filter(|part| part.parse::<u32>().is_err()).collect::<Vec<_>>().join("."))
+        })
+    }
+}
+
 struct Undecided {
+    family: Family,
     view: UndecidedInstance,
     /// The fences of the instance's attempts that are not proven to have ended. A fence is removed when a forager
     /// reports its attempt.
@@ -74,7 +96,10 @@ impl Evidence {
         effects: Option<EffectClass>,
         (start, end): (Option<PastStart>, Option<PastEnd>),
     ) {
-        let graph = state.graph(id.graph).filter(|graph| graph.shape().node(id.node).is_some());
+        let (known, name) = (state.graph(id.graph), start.as_ref().map(|start| start.node.as_str()));
+        let family = known.map(|graph| Family::of(graph, id.node, name));
+        let node = known.and_then(|graph| current_number(graph, &AttemptId { instance: id, fence }, name));
+        let (graph, id) = (node.and(known), InstanceId { node: node.unwrap_or(id.node), ..id });
         let is_same_item = graph.is_some_and(|graph| {
             let has_same_arguments = |digest: &str| {
                 let now = graph.arguments_within(id.node, Some(id.index), state.args_limit());
@@ -91,15 +116,16 @@ impl Evidence {
         let may_be_unrecorded =
             fence >= self.first_lost || end.is_none() || closed.is_some_and(|it| it.ending == Ending::Lost);
         let (graph_id, node) = names(graph, id, start.as_ref());
+        let graph_id = known.map_or(graph_id, |graph| graph.shape().graph().id.to_string());
         if fence >= self.base || !may_be_unrecorded || self.only_graph.as_ref().is_some_and(|only| *only != graph_id) {
             return;
         }
         let outcome = end.as_ref().map_or(Reported::Running, |end| reported(end.outcome));
-        if instance.is_none() && graph.is_some() {
+        if let Some(family) = family.filter(|_| instance.is_none()) {
             let doubt = if outcome == Reported::Running { outcome } else { Reported::Unknown };
-            let of_node = self.unmatched.entry((id.graph, id.node)).or_insert(doubt);
+            let of_node = self.unmatched.entry((id.graph, family)).or_insert(doubt);
             *of_node = strongest(*of_node, doubt);
-        } else if let Some(Undecided { view, unreported }) = self.undecided.get_mut(&id) {
+        } else if let Some(Undecided { view, unreported, .. }) = self.undecided.get_mut(&id) {
             unreported.remove(&fence);
             view.reported = strongest(view.reported, outcome);
             let result = end.as_ref().and_then(|end| serde_json::from_str::<JsonText>(end.result.as_ref()?).ok());
@@ -116,7 +142,7 @@ impl Evidence {
             started_at: start.as_ref().map(|start| WallTime(start.at).to_string()),
             ended_at: end.map(|end| WallTime(end.at).to_string()),
             args: start.and_then(|start| start.args).map(|args| args.to_string()),
-            graph_known: graph.is_some(),
+            graph_known: known.is_some(),
             instance_state: graph.zip(instance).map(|(graph, instance)| graph.state_of(instance).to_api()),
         };
         self.attempts.insert((effects != Some(EffectClass::Irrevocable), fence, id), attempt);
@@ -128,14 +154,23 @@ impl Evidence {
 
     /// Returns the attempts, the undecided instances, and whether either list was truncated.
     pub(super) fn finish(self) -> (Vec<LostAttempt>, Vec<UndecidedInstance>, bool) {
-        let undecided = self.undecided.into_iter().map(|(id, Undecided { mut view, unreported })| {
-            let doubts =
-                [self.unmatched.get(&(id.graph, id.node)).copied(), unreported.first().map(|_| Reported::Unknown)];
+        let undecided = self.undecided.into_iter().map(|(id, Undecided { family, mut view, unreported })| {
+            let doubt = |family| self.unmatched.get(&(id.graph, family)).copied();
+            let of_any = doubt(Family::AnyInner).filter(|_| !matches!(family, Family::Submitted(_)));
+            let doubts = [doubt(family), of_any, unreported.first().map(|_| Reported::Unknown)];
             view.reported = doubts.into_iter().flatten().fold(view.reported, strongest);
             view
         });
         (self.attempts.into_values().collect(), undecided.collect(), self.truncated)
     }
+}
+
+/// The number that an attempt's node has now. The previous cluster may have started sub-graphs in another order, so
+/// their nodes are found by name.
+fn current_number(graph: &GraphRecord, attempt: &AttemptId, name: Option<&str>) -> Option<NodeNo> {
+    let (shape, node) = (graph.shape(), attempt.instance.node);
+    let is_same = shape.node(node).is_some() && (shape.owner(node).is_none() || graph.had_same_item(attempt));
+    if is_same { Some(node) } else { shape.node_named(name?) }
 }
 
 /// Describes an instance that needs a decision. Returns `None` if its last attempt was made after the restore.
@@ -157,7 +192,8 @@ fn undecided(graph: &GraphRecord, id: InstanceId, base: Fence) -> Option<Undecid
         result: None,
         list_unknown: graph.lacks_list(id.node),
     };
-    Some(Undecided { view, unreported: unproven.iter().map(|one| one.fence).collect() })
+    let family = Family::of(graph, id.node, graph.shape().node(id.node).map(|node| node.id));
+    Some(Undecided { family, view, unreported: unproven.iter().map(|one| one.fence).collect() })
 }
 
 /// The graph id and the instance's name, from the forager's start record or else from the state.

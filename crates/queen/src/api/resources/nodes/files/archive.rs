@@ -19,15 +19,15 @@ use crate::api::http::problem::{Kind, Problem};
 const BLOCK: [u8; 512] = [0; 512];
 
 pub(super) async fn write(selection: Selection, mut sink: Sink) -> Result<(), Problem> {
-    for outputs in selection.outputs_from(0) {
-        write_instance(&selection, outputs, &mut sink).await?;
+    for (index, outputs) in selection.outputs_from(0) {
+        write_instance(&selection, index, outputs, &mut sink).await?;
     }
     sink.write(&BLOCK.repeat(2)).await?;
     sink.finish().await
 }
 
-async fn write_instance(selection: &Selection, outputs: Outputs, sink: &mut Sink) -> Result<(), Problem> {
-    let (listing, prefix) = (selection.listing(outputs).await?, selection.prefix(&outputs));
+async fn write_instance(selection: &Selection, index: u32, outputs: Outputs, sink: &mut Sink) -> Result<(), Problem> {
+    let (listing, prefix) = (selection.listing(outputs).await?, selection.prefix(index));
     let modified_s = selection.submitted_at_s();
     let mut chunks = pin!(selection.store()?.read_all(&outputs, Arc::clone(&listing)));
     let mut chunk = Bytes::new();

@@ -30,30 +30,32 @@ pub(super) struct Cursor {
 pub(super) async fn read(selection: &Selection, after: Option<Cursor>, limit: usize) -> Result<FilePage, Problem> {
     let (first, mut skipped) = after.map_or((0, 0), |after| (after.index, after.position));
     let mut candidates = selection.outputs_from(first).peekable();
-    if after.is_some_and(|after| candidates.peek().is_none_or(|outputs| Cursor::at(outputs, skipped) != after)) {
+    if after.is_some_and(|after| {
+        candidates.peek().is_none_or(|(index, outputs)| Cursor::at(*index, outputs, skipped) != after)
+    }) {
         return Err(Problem::conflict(
             "the node ran again after the previous page was read: list its files from the start",
         ));
     }
     // The state counts only regular files, so these instances have at least that many entries.
     let (mut batch, mut entries) = (Vec::new(), 0);
-    while let Some(outputs) =
+    while let Some((index, outputs)) =
         candidates.next_if(|_| batch.len() < MAX_INSTANCES && entries < skipped.saturating_add(limit))
     {
         entries += outputs.files as usize;
-        batch.push(outputs);
+        batch.push((index, outputs));
     }
-    let mut next = candidates.next().map(|outputs| Cursor::at(&outputs, 0));
+    let mut next = candidates.next().map(|(index, outputs)| Cursor::at(index, &outputs, 0));
     let mut listings = stream::iter(batch)
-        .map(|outputs| selection.listing(outputs).map_ok(move |listing| (outputs, listing)))
+        .map(|(index, outputs)| selection.listing(outputs).map_ok(move |listing| (index, outputs, listing)))
         .buffered(CONCURRENT_LISTINGS);
     let mut files = Vec::new();
-    while let Some((outputs, listing)) = listings.try_next().await? {
-        let (start, prefix) = (std::mem::take(&mut skipped).min(listing.entries.len()), selection.prefix(&outputs));
+    while let Some((index, outputs, listing)) = listings.try_next().await? {
+        let (start, prefix) = (std::mem::take(&mut skipped).min(listing.entries.len()), selection.prefix(index));
         let end = listing.entries.len().min(start + limit - files.len());
         files.extend(listing.entries[start..end].iter().map(|file| view(&prefix, file)));
         if end < listing.entries.len() {
-            next = Some(Cursor::at(&outputs, end));
+            next = Some(Cursor::at(index, &outputs, end));
             break;
         }
     }
@@ -77,8 +79,8 @@ fn view(prefix: &str, ListedFile { entry, digest, .. }: &ListedFile) -> FileView
 }
 
 impl Cursor {
-    const fn at(outputs: &Outputs, position: usize) -> Self {
-        Self { index: outputs.key.index, fence: outputs.key.fence, position }
+    const fn at(index: u32, outputs: &Outputs, position: usize) -> Self {
+        Self { index, fence: outputs.key.fence, position }
     }
 }
 

@@ -44,26 +44,27 @@ impl Selection {
         Ok(Self { api, snapshot, node_ref, total, without_files })
     }
 
-    /// The outputs of the selected instances whose index is at least `first`, in order.
-    pub(super) fn outputs_from(&self, first: u32) -> impl Iterator<Item = Outputs> {
+    /// The outputs of the selected instances whose index is at least `first`, in order and with their indexes. In
+    /// a sub-graph, the key of the outputs has the index of the inner node instead.
+    pub(super) fn outputs_from(&self, first: u32) -> impl Iterator<Item = (u32, Outputs)> {
         let Range { start, end } = self.snapshot.indexes(self.node_ref);
-        (start.max(first)..end).filter_map(|index| self.outputs_of(index))
+        (start.max(first)..end).filter_map(|index| Some((index, self.outputs_of(index)?)))
     }
 
     fn outputs_of(&self, index: u32) -> Option<Outputs> {
-        self.snapshot.graph.instance(self.node_ref.node, index)?.outputs().copied()
+        self.snapshot.graph.producer(self.node_ref.node, index)?.outputs().copied()
     }
 
-    /// What precedes the paths of these outputs in responses: `INDEX/` for a whole array node, and otherwise nothing.
-    pub(super) fn prefix(&self, outputs: &Outputs) -> String {
-        if self.node_ref.index.is_some() { String::new() } else { format!("{}/", outputs.key.index) }
+    /// What precedes the paths of an instance in responses: `INDEX/` for a whole array node, and otherwise nothing.
+    pub(super) fn prefix(&self, index: u32) -> String {
+        if self.node_ref.index.is_some() { String::new() } else { format!("{index}/") }
     }
 
     /// Splits a path of a response into its instance's outputs and the path among them.
     pub(super) fn locate<'p>(&self, path: &'p str) -> Option<(Outputs, &'p str)> {
         let index = self.node_ref.index.or_else(|| path.split_once('/')?.0.parse().ok())?;
         let outputs = self.outputs_of(index)?;
-        Some((outputs, path.strip_prefix(&self.prefix(&outputs))?))
+        Some((outputs, path.strip_prefix(&self.prefix(index))?))
     }
 
     /// When the graph was submitted, in seconds since the Unix epoch.
@@ -123,15 +124,19 @@ impl Selection {
 /// The sum of the selected outputs, and the number of selected instances without any.
 fn count(snapshot: &GraphSnapshot, node_ref: NodeRef) -> Result<(OutputsView, u32), Problem> {
     let (graph, name) = (&snapshot.graph, snapshot.name(node_ref));
-    if !graph.shape().has_outputs_at(node_ref.node) {
+    let is_parent = graph.shape().options(node_ref.node).sub_graph().is_some();
+    if !is_parent && !graph.shape().has_outputs_at(node_ref.node) {
         return Err(Problem::conflict(format!("{name} has no files: its node declares no `outputs`")));
     }
     if let Some(total) = snapshot.outputs(node_ref) {
-        let has_none = |index: &u32| graph.instance(node_ref.node, *index).is_none_or(|one| one.outputs().is_none());
+        let has_none = |index: &u32| graph.producer(node_ref.node, *index).is_none_or(|one| one.outputs().is_none());
         return Ok((total, snapshot.indexes(node_ref).filter(has_none).map(|_| 1).sum()));
     }
     match snapshot.states(node_ref).0 {
         InstanceState::Succeeded if graph.lacks_items(node_ref.node) => Ok((OutputsView::default(), 0)),
+        InstanceState::Succeeded if is_parent => Err(Problem::conflict(format!(
+            "{name} has no files: the `result` of its sub-graph names no node that stored any"
+        ))),
         InstanceState::Succeeded => Err(Problem::conflict(format!(
             "{name} has no files: an operator marked it as succeeded; to produce them, run `{}`",
             snapshot.rerun_command(node_ref.node)

@@ -1,0 +1,45 @@
+//! Approvals and sub-graphs through the command line, across a failover.
+
+use antfarm_testkit::{Cluster, wait_until};
+use anyhow::ensure;
+
+use crate::support::fixtures::SHORT_TIMEOUT;
+
+const GRAPH: &str = r#"
+id: g
+nodes:
+  ask: {approval: {prompt: "Go?\e[2J\nforged"}}
+  early: {after: ask, approval: {prompt: Which?}}
+  each:
+    for_each: {$ref: early}
+    args: {name: {$item: ""}}
+    optional: true
+    graph: {nodes: {check: {tool: check, args: "{{ name }}"}}}
+"#;
+
+#[test]
+fn a_waiting_submission_names_its_approval_once_and_answers_survive_a_killed_leader() {
+    let check = "if grep -q bad; then echo spoiled >&2; exit 3; fi; echo 1";
+    let cluster = Cluster::spec().foragers(1).script("check", check).start();
+    cluster.put_tool("check", r#"{"cost_class": "io", "retries": 0}"#);
+    let submit = cluster.command(&["submit", "-", "--wait"]).stdin(GRAPH).start();
+    wait_until("the approval", SHORT_TIMEOUT, || {
+        ensure!(submit.stderr().contains("Go?\\u001b[2J forged"), "{}", submit.stderr());
+        Ok(())
+    });
+    let _ = cluster.antfarm(&["node", "approve", "g/early", "--value", "good"]).exits(2);
+    let early = cluster.antfarm(&["node", "approve", "g/early", "--value", r#"["good", "bad"]"#]).exits(0);
+    assert!(early.stdout.contains("when the graph reaches"), "{}", early.stdout);
+
+    cluster.leader().kill();
+    let pending = cluster.antfarm(&["node", "pending"]).exits(0).stdout;
+    assert!(pending.lines().count() == 2 && pending.contains("g/ask"), "{pending}");
+    let _ = cluster.antfarm(&["node", "approve", "g/ask", "--by", "ada", "--why", "tested"]).exits(0);
+    let ended = submit.finish().exits(0);
+    assert_eq!(ended.stderr.matches("antfarm node approve g/ask").count(), 1, "{}", ended.stderr);
+    assert!(ended.stdout.contains("each.1.check failed (optional, tolerated)"), "{}", ended.stdout);
+    assert_eq!(ended.stdout.matches("failed").count(), 1, "{}", ended.stdout);
+    assert!(cluster.antfarm(&["node", "show", "g/ask"]).exits(0).stdout.contains("by ada: tested"));
+    assert!(cluster.antfarm(&["node", "logs", "g/each"]).exits(0).stdout.contains("spoiled"));
+    let _ = cluster.antfarm(&["node", "reject", "g/ask"]).exits(4);
+}

@@ -16,6 +16,7 @@ mod errors;
 mod expansion;
 mod fields;
 mod graph;
+mod includes;
 mod json;
 mod json_string;
 mod lint;
@@ -41,6 +42,8 @@ pub use bounds::{MAX_DEPTH, VALUES_PER_NODE, may_expand};
 pub use compat::{graph, graph_from_tree, graph_with, graph_with_id, parse_ndjson_graph};
 pub use errors::MAX_FAULTS;
 pub use graph::{MAX_RETRIES, declared_files, expand, read_child, read_graph, read_graph_with_warnings};
+#[doc(hidden)]
+pub use includes::{Includes, ReadFile};
 pub use json_string::json_string;
 pub use manifest::{BackoffDocument, ManifestDocument, disconnect_grace};
 pub use options::{Format, ReadOptions};

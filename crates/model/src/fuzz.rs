@@ -307,6 +307,32 @@ fn accepted_graphs_with_files_pass_the_soundness_check() {
 }
 
 #[test]
+fn accepted_sub_graphs_and_conditions_pass_the_soundness_check() {
+    let options = document::ReadOptions { id: Name::new("g").ok(), ..Default::default() };
+    Target::new(CRATE_DIR, "accepted_sub_graphs_and_conditions_pass_the_soundness_check")
+        .sample(
+            "params: {p: x}\nnodes:\n  a: {run: t, outputs: ., optional: true, backoff: 1s}\n  \
+             o: {approval: {prompt: p, tokens: [t]}, when: none_failed, if: results.a == params.p}\n  \
+             e:\n    for_each: [1]\n    inputs: a\n    args: {s: {$item: ''}}\n    graph:\n      result: {$ref: b}\n      \
+             nodes: {b: {run: t, inputs: 'a/{{ s }}', outputs: x}, c: {inputs: [a, b], graph: {nodes: {d: {tool: t}}}}}\n",
+        )
+        .tokens(&["{$param: s}", "{{ s }}", "item", "a", "b", "e", ".", ", inputs: a", ", after: b", ", if: true"])
+        .takes(4 * VEC_GROWTH * size_of::<(Key<'_>, Tree<'_>)>()) // each level of nesting copies its tree
+        .beside(4 * ERRORS_BYTES + LOOK_AHEAD_BYTES)
+        .run(
+            |bytes| format_and_discard_errors(document::read_graph(bytes, &limits(bytes), &options)),
+            |_, graph| {
+                assert_eq!(graph.check_sound(), Ok(()));
+                for sub_graph in graph.nodes.iter().filter_map(crate::NodeDefinition::sub_graph) {
+                    let Ok(child) = document::read_child(sub_graph, r#"{"s":"b"}"#, &Limits::default()) else { continue };
+                    assert_eq!(child.check_sound_with(sub_graph.imports.len()), Ok(()));
+                    assert!(child.nodes.iter().flat_map(crate::NodeDefinition::tools).all(|it| sub_graph.tools.contains(it)));
+                }
+            },
+        );
+}
+
+#[test]
 fn any_command_or_argument_gets_a_bounded_number_of_warnings() {
     let read = |bytes: &[u8]| {
         let text = std::str::from_utf8(bytes).ok()?;

@@ -12,7 +12,28 @@ impl GraphDefinition {
     /// Assumes that a node without its own timeout takes no time, and that a node ends by its deadline. Takes time
     /// linear in nodes and dependencies.
     pub fn warnings(&self, now: WallTime) -> Vec<Fault> {
-        self.deadline_warnings(now).into_iter().chain(self.file_warnings()).take(Self::MAX_WARNINGS).collect()
+        self.deadline_warnings(now)
+            .into_iter()
+            .chain(self.file_warnings())
+            .chain(self.approval_warnings())
+            .take(Self::MAX_WARNINGS)
+            .collect()
+    }
+
+    /// Finds the nodes that follow an optional approval without looking at its answer.
+    fn approval_warnings(&self) -> impl Iterator<Item = Fault> {
+        let is_optional =
+            |node: &&NodeDefinition| node.options.as_ref().is_some_and(|it| it.optional && it.approval().is_some());
+        let is_plain = |node: &&NodeDefinition| {
+            node.when == crate::When::Success
+                && node.for_each.is_none()
+                && node.options.as_ref().is_none_or(|it| it.condition.is_none())
+        };
+        self.nodes.iter().filter(is_plain).filter_map(move |node| {
+let approval = &node.after.iter().filter_map(|of| self.nodes.get(of.node.0 as usize)).find(is_optional)?.id;
+let message = format!("{approval} is optional, so this node also runs after a rejection; add if: results[\"{approval}\"] != null");
+Some(Fault { path: format!("nodes.{}.after", node.id), position: None, message })
+})
     }
 
     fn deadline_warnings(&self, now: WallTime) -> Vec<Fault> {

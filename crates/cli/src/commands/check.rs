@@ -16,7 +16,7 @@ use crate::input::error_positions;
 use crate::input::graph_file::warning_line;
 use crate::input::run_args::ParamArgs;
 use crate::input::schedule_file::{FileError, ScheduleSource};
-use crate::input::source::Source;
+use crate::input::source::{self, Source};
 use crate::input::tools_file;
 use crate::output::words;
 use crate::table;
@@ -128,6 +128,7 @@ fn check(
 ) -> Result<ValidGraph, Vec<Fault>> {
     let (limits, mut options) = (Limits::default(), options.clone());
     options.bundle = Some(bundle::NOT_YET_PACKED);
+    options.includes = document::Includes::of_document(bytes, &limits, options.format, &mut source::beside(file));
     let compiled = document::read_graph_with_warnings(bytes, &limits, &options);
     let tree = document::expand(bytes, &limits, &options).ok();
     let mut errors = known_tools.zip(tree.as_ref()).map(|(known, tree)| unknown_tools(tree, known)).unwrap_or_default();
@@ -209,7 +210,14 @@ fn unknown_tools(tree: &Tree<'_>, known: &BTreeSet<String>) -> Vec<Fault> {
             message: unknown(name, known),
         })
     };
-    nodes.into_iter().filter_map(unknown).take(document::MAX_FAULTS).collect()
+    let all = |(path, node): (String, &Tree<'_>)| match field(node, "graph") {
+        Some(graph) => unknown_tools(graph, known)
+            .into_iter()
+            .map(|it| Fault { path: format!("{path}.graph.{}", it.path), ..it })
+            .collect(),
+        None => Vec::from_iter(unknown((path, node))),
+    };
+    nodes.into_iter().flat_map(all).take(document::MAX_FAULTS).collect()
 }
 
 fn unknown(name: &str, known: &BTreeSet<String>) -> String {

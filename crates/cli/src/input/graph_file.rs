@@ -81,6 +81,7 @@ impl Submission {
         }
         options.id.clone_from(&conversion.id);
         let language = options.format;
+        options.includes = document::Includes::of_document(bytes, &LOCAL_LIMITS, language, &mut source::beside(path));
         let checked = Self::checked(path, name, bytes, options).map_err(|error| {
             if ScheduleFile::is_schedule(bytes, &Limits::default(), language) {
                 return Stop::refused(format!("{name} is a schedule, not a graph; use `antfarm schedule apply`"));
@@ -220,9 +221,9 @@ pub(crate) fn has_outputs(node: &NodeDefinition) -> bool {
     node.files.as_ref().is_some_and(|files| !files.outputs.is_empty())
 }
 
-/// Replaces the validation errors of a queen that does not know `inputs` and `outputs` with the advice to upgrade.
+/// Replaces the validation errors of a queen that does not know the fields of level 3 with the advice to upgrade.
 pub(crate) async fn or_too_old(error: ClientError, graph: &GraphDefinition, client: &Client) -> ClientError {
-    if !error.is_problem(ProblemType::Invalid) || !graph.uses_store() {
+    if !error.is_problem(ProblemType::Invalid) || !(graph.uses_store() || graph.has_options()) {
         return error;
     }
     client.store().await.err().filter(|old| old.is_problem(ProblemType::FeatureLevelTooLow)).unwrap_or(error)

@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use antfarm_model::document::{Format, ReadOptions, ScheduleFile};
+use antfarm_model::document::{Format, Includes, ReadOptions, ScheduleFile};
 use antfarm_model::{Fault, GraphDefinition, Limits, Schedule, Timing, WallTime};
 use serde_json::json;
 
@@ -35,7 +35,12 @@ impl ScheduleSource {
             let extension = path.extension().and_then(|extension| extension.to_str());
             Ok((Source::read(path)?, extension.map_or(Format::Detect, Format::of_extension)))
         });
-        Self { schedule, options, graph, graph_file: named.unwrap_or_else(|| path.to_owned()) }
+        let mut source = Self { schedule, options, graph, graph_file: named.unwrap_or_else(|| path.to_owned()) };
+        let tree = source.parse().ok().and_then(|file| file.graph().cloned());
+        let includes = tree
+            .map(|tree| Includes::of_tree(tree, &Limits::default(), &mut super::source::beside(&source.graph_file)));
+        source.options.includes = includes.unwrap_or_default();
+        source
     }
 
     /// The schedule file's name in messages.
@@ -93,12 +98,15 @@ impl ScheduleSource {
             }
             None => {}
         }
+        let in_graph = |error| self.in_file(ScheduleFile::in_graph(error));
+        file.include(&self.options.includes).map_err(|errors| errors.into_iter().map(in_graph).collect::<Vec<_>>())?;
         Ok(file)
     }
 
     /// Pairs an error with the name of its file: the graph file, if there is one and the error's path is under `graph`,
     /// and otherwise the schedule file.
     pub(crate) fn in_file(&self, error: Fault) -> FileError {
+        let error = self.options.includes.locate(error);
         let rest = error.path.strip_prefix("graph").filter(|rest| rest.is_empty() || rest.starts_with(['.', '[']));
         match (&self.graph, rest) {
             (Some(Ok((graph, _))), Some(rest)) => {

@@ -47,3 +47,9 @@ impl Source {
         }
     }
 }
+
+/// Reads the files of sub-graphs, relative to the graph in `file`.
+pub(crate) fn beside(file: &Path) -> impl FnMut(&str) -> Result<Vec<u8>, String> {
+    let directory = file.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."));
+    move |relative| Source::read(&directory.join(relative)).map(|source| source.bytes).map_err(|why| why.to_string())
+}

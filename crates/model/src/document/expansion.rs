@@ -54,18 +54,19 @@ pub(super) fn apply<'a>(tree: &mut Tree<'a>, limits: &Limits, options: &'a ReadO
     errors.count() == errors_before
 }
 
-/// Substitutes a sub-graph's parameters. `entries` are its fields without `params`.
+/// Substitutes a sub-graph's parameters. `entries` are its fields without `params`. Returns what is left of `bounds`.
 pub(super) fn apply_to_child<'a>(
     entries: &mut [(Key<'a>, Tree<'a>)],
     params: &Params<'a>,
-    limits: &Limits,
+    bounds: Option<Bounds>,
     errors: &mut Errors,
-) {
-    let mut expander = Expander { params, bounds: Some(Bounds::new(limits)), errors };
+) -> Option<Bounds> {
+    let mut expander = Expander { params, bounds, errors };
     for (key, value) in entries {
         let path = Path::Key(&Path::Root, &key.text);
         if key.text == "nodes" { expander.nodes(value, &path) } else { expander.value(value, &path, 1) }
     }
+    expander.bounds
 }
 
 struct Expander<'e, 'a> {

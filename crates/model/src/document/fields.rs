@@ -7,13 +7,17 @@ use super::quote::quote;
 use super::{Value, suggestion};
 
 /// Other schedulers' names for Antfarm's fields, used for "did you mean" suggestions.
-const SYNONYMS: [(&[&str], &str); 10] = [
+const SYNONYMS: [(&[&str], &str); 14] = [
     (&["depends", "depends_on", "dependsOn", "needs", "dependencies"], "after"),
     (&["env", "environment"], "args"),
     (&["command", "script"], "run"),
     (&["with_items", "matrix"], "for_each"),
     (&["schedule", "crontab"], "cron"),
     (&["interval"], "every"),
+    (&["condition", "only_if", "precondition", "preconditions"], "if"),
+    (&["continue_on_error", "continue-on-error", "continueOn", "allow_failure"], "optional"),
+    (&["retry_delay", "poke_interval"], "backoff"),
+    (&["trigger_rule"], "when"),
     (&["concurrencyPolicy", "concurrency"], "overlap"),
     (&["parallelism", "concurrency", "max_concurrent", "max_active_tasks"], "max_parallel"),
     (&["labels", "runs_on", "node_selector", "constraints"], "requires"),

@@ -18,6 +18,9 @@ pub(super) mod run;
 mod shell;
 mod sub_graph;
 
+use std::cell::Cell;
+
+use super::bounds::Bounds;
 use super::errors::Errors;
 use super::fields::Fields;
 use super::path::Path;
@@ -44,6 +47,7 @@ pub const MAX_RETRIES: u32 = 1_000;
 pub fn read_graph(bytes: &[u8], limits: &Limits, options: &ReadOptions) -> Result<GraphDefinition, Vec<Fault>> {
     let (tree, errors) = expanded(bytes, limits, options, |_| ())?;
     compile(&tree, limits, Bundle::Submitted(options.bundle), errors)
+        .map_err(|errors| options.includes.locate_all(errors))
 }
 
 /// Like [`read_graph`], but also returns warnings about text that is valid but probably not meant. They are in addition
@@ -56,14 +60,15 @@ pub fn read_graph_with_warnings(
 ) -> Result<(GraphDefinition, Vec<Fault>), Vec<Fault>> {
     let mut warnings = Vec::new();
     let (tree, errors) = expanded(bytes, limits, options, |written| warnings = lint::warnings(written, &[]))?;
-    Ok((compile(&tree, limits, Bundle::Submitted(options.bundle), errors)?, warnings))
+    let locate = |errors| options.includes.locate_all(errors);
+    Ok((compile(&tree, limits, Bundle::Submitted(options.bundle), errors).map_err(locate)?, locate(warnings)))
 }
 
 /// Returns the tree that [`graph_with`](super::graph_with) compiles, with aliases, parameters and the id resolved.
 /// Serializing this tree as JSON and reading it without options yields the same graph.
 pub fn expand<'a>(bytes: &'a [u8], limits: &Limits, options: &'a ReadOptions) -> Result<Tree<'a>, Vec<Fault>> {
     let (tree, errors) = expanded(bytes, limits, options, |_| ())?;
-    if errors.is_empty() { Ok(tree) } else { Err(errors.finish()) }
+    if errors.is_empty() { Ok(options.includes.flatten(tree)) } else { Err(errors.finish()) }
 }
 
 /// The expanded tree, with the errors that do not prevent compiling it. `inspect` sees the tree as written.
@@ -75,11 +80,12 @@ fn expanded<'a>(
 ) -> Result<(Tree<'a>, Errors), Vec<Fault>> {
     let read::Parsed { mut tree, mut errors, is_faithful } =
         read::read(bytes, limits, options.format).map_err(|error| vec![error])?;
+    options.includes.insert_into(&mut tree).map_err(|errors| options.includes.locate_all(errors))?;
     inspect(&tree);
     if is_faithful && expansion::apply(&mut tree, limits, options, &mut errors) {
         Ok((tree, errors))
     } else {
-        Err(errors.finish())
+        Err(options.includes.locate_all(errors.finish()))
     }
 }
 
@@ -110,7 +116,14 @@ pub(super) fn compile(
     bundle: Bundle,
     mut errors: Errors,
 ) -> Result<GraphDefinition, Vec<Fault>> {
-    let graph = compile_nested(tree, limits, bundle, Nesting::default(), &mut errors);
+    let budget = Cell::new(Some(Bounds::new(limits)));
+    let graph = compile_nested(
+        tree,
+        limits,
+        bundle,
+        Nesting { depth: 0, prefix_len: 0, imports: &[], budget: &budget },
+        &mut errors,
+    );
     // A submitted graph may have a `result`, so that a sub-graph's file also runs by itself.
     graph
         .filter(|_| errors.is_empty())

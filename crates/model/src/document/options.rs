@@ -18,6 +18,9 @@ pub struct ReadOptions {
     pub params: BTreeMap<String, String>,
     /// The digest of the bundle that holds the document's `files`. A graph with `files` is refused without one.
     pub bundle: Option<ContentDigest>,
+    /// The sub-graphs that the document names by their files.
+    #[doc(hidden)]
+    pub includes: super::Includes,
 }
 
 /// The format of a document.

@@ -78,6 +78,13 @@ impl<'a> ScheduleFile<'a> {
         Ok(())
     }
 
+    /// Puts sub-graphs in place of their files' names. All later errors need [`Includes::locate`](super::Includes::locate).
+    #[doc(hidden)]
+    pub fn include(&mut self, includes: &super::Includes) -> Result<(), Vec<Fault>> {
+        let Value::Map(entries) = &mut self.tree.value else { return Ok(()) };
+        entries.iter_mut().filter(|(key, _)| key.text == "graph").try_for_each(|(_, graph)| includes.insert_into(graph))
+    }
+
     /// Returns the schedule and the graph of its next run, or all errors. Does not check that the graph's tools exist.
     ///
     /// If `options.id` is set, the file's id must be absent or equal to it. `options.params` override the file's

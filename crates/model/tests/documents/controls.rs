@@ -73,19 +73,19 @@ nodes:
     check(
         text,
         &expect![[r#"
-        4:26: nodes.a.for_each: must be a list, or a reference to one such as {$ref: files}, not a string
-        4:39: nodes.a.when: must be one of success, failure, always, not "failed"
-        5:6: nodes.b: a node has either array or for_each, not both
-        5:27: nodes.b.for_each[0]: an item of a literal list cannot contain $ref; put it in args
-        6:31: nodes.c.args[0].$item: $item needs for_each in the same node
-        6:48: nodes.c.args[1].$failures: $failures needs when: failure or when: always in the same node
-        6:60: nodes.c.args[2].$ref: "a[0]" may not exist, because the node has for_each; refer to a#/0
-        7:46: nodes.d.args[0].$item: "name": a JSON pointer begins with '/', as in /rows/0
-        7:61: nodes.d.args[1].$item: must be "" for the whole value, or a JSON pointer such as /name, not null
-        7:68: nodes.d.args[2]: a map with $item must have no other key
-        8:28: nodes.e.not_before: is not before the deadline, 1h, so the node could never run
-        9:26: nodes.f.deadline: invalid duration "90": needs a unit, such as 90s or 90m
-        9:42: nodes.f.not_before: must be a time such as 2026-12-01T06:00:00Z, or a duration such as 2h, not a list
-        10:3: nodes.g: is in a cycle of 2 nodes, each waiting for the next: g → h → g"#]],
+            4:26: nodes.a.for_each: must be a list, or a reference to one such as {$ref: files}, not a string
+            4:39: nodes.a.when: must be one of success, failure, always, none_failed, not "failed"
+            5:6: nodes.b: a node has either array or for_each, not both
+            5:27: nodes.b.for_each[0]: an item of a literal list cannot contain $ref; put it in args
+            6:31: nodes.c.args[0].$item: $item needs for_each in the same node
+            6:48: nodes.c.args[1].$failures: $failures needs when: failure or when: always in the same node
+            6:60: nodes.c.args[2].$ref: "a[0]" may not exist, because the node has for_each; refer to a#/0
+            7:46: nodes.d.args[0].$item: "name": a JSON pointer begins with '/', as in /rows/0
+            7:61: nodes.d.args[1].$item: must be "" for the whole value, or a JSON pointer such as /name, not null
+            7:68: nodes.d.args[2]: a map with $item must have no other key
+            8:28: nodes.e.not_before: is not before the deadline, 1h, so the node could never run
+            9:26: nodes.f.deadline: invalid duration "90": needs a unit, such as 90s or 90m
+            9:42: nodes.f.not_before: must be a time such as 2026-12-01T06:00:00Z, or a duration such as 2h, not a list
+            10:3: nodes.g: is in a cycle of 2 nodes, each waiting for the next: g → h → g"#]],
     );
 }

@@ -6,6 +6,7 @@ mod arbitrary;
 mod controls;
 mod errors;
 mod files;
+mod flow;
 mod formats;
 mod graphs;
 mod inputs;

@@ -32,6 +32,8 @@ fn the_schema_and_the_parser_accept_the_same_fields() {
         ("", "{id: g, nodes: {a: {tool: t}}, zzzzzz: 1}"),
         ("/definitions/defaults", "{id: g, nodes: {a: {tool: t}}, defaults: {zzzzzz: 1}}"),
         ("/definitions/node", "{id: g, nodes: [{id: a, tool: t, zzzzzz: 1}]}"),
+        ("/definitions/approval", "{id: g, nodes: {a: {approval: {prompt: p, zzzzzz: 1}}}}"),
+        ("/definitions/backoff/anyOf/0", "{id: g, nodes: {a: {tool: t, backoff: {zzzzzz: 1}}}}"),
         ("/definitions/array", "{id: g, nodes: {a: {tool: t, array: {count: 1, zzzzzz: 1}}}}"),
     ];
     for (pointer, text) in places {
@@ -45,8 +47,9 @@ fn the_schema_and_the_parser_accept_the_same_fields() {
 fn the_schema_and_the_parser_accept_the_same_enum_values() {
     let schema = schema();
     let places = [
-        ("/properties/on_failure", "{id: g, nodes: {a: {tool: t}}, on_failure: zzzzzz}"),
-        ("/properties/on_deadline", "{id: g, nodes: {a: {tool: t}}, on_deadline: zzzzzz}"),
+        ("/definitions/on_failure", "{id: g, nodes: {a: {tool: t}}, on_failure: zzzzzz}"),
+        ("/definitions/on_deadline", "{id: g, nodes: {a: {tool: t}}, on_deadline: zzzzzz}"),
+        ("/properties/on_cancel", "{id: g, nodes: {a: {tool: t}}, on_cancel: zzzzzz}"),
         ("/definitions/node/properties/when", "{id: g, nodes: {a: {tool: t, when: zzzzzz}}}"),
         ("/definitions/node/properties/output", "{id: g, nodes: {a: {run: t, output: zzzzzz}}}"),
     ];
@@ -74,12 +77,15 @@ fn the_schema_accepts_valid_nodes_and_rejects_invalid_ones() {
         "{tool: t, for_each: [1, 2], not_before: 2026-12-01T06:00:00Z}",
         "{tool: t, requires: {gpu: a100, cuda: '12'}}",
         "{run: make, inputs: b, outputs: out/}",
+        "{if: item > 1, for_each: [1], graph: {result: {$ref: b}, nodes: {b: {approval: {prompt: p}}}}}",
         "{run: make, inputs: {in.txt: b/out.txt}, outputs: [a, {$param: p}]}",
         "{run: make, inputs: [b, {all: c}], outputs: {$param: p}}",
     ];
     let invalid = [
         "{}",
         "{tool: t, run: make}",
+        "{tool: t, graph: g.yaml}",
+        "{graph: {nodes: {b: {tol: t}}}}",
         "{tool: t, output: log}",
         "{tool: {$param: p}}",
         "{tool: t, retires: 1}",

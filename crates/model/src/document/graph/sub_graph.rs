@@ -3,10 +3,12 @@
 //! A sub-graph is compiled twice: at submission, with stand-ins for the arguments that are not known yet, and by the
 //! leader for each child, with all of them.
 
+use std::cell::Cell;
 use std::collections::BTreeSet;
 
 use super::reference::Resolver;
 use super::{Bundle, compile_nested};
+use crate::document::bounds::Bounds;
 use crate::document::errors::Errors;
 use crate::document::params::Params;
 use crate::document::path::Path;
@@ -19,13 +21,15 @@ use crate::{Fault, GraphDefinition, Limits, Name, NodeDefinition, NodeNo, SubGra
 const INDEX_LENGTH: usize = 10;
 
 /// Where a graph stands among sub-graphs.
-#[derive(Clone, Copy, Default)]
+#[derive(Clone, Copy)]
 pub(super) struct Nesting<'n> {
     /// 0 for a submitted graph.
     pub(super) depth: usize,
     /// How many characters its parents put before each node's name.
     pub(super) prefix_len: usize,
     pub(super) imports: &'n [(Name, NodeNo)],
+    /// What the parameters of all sub-graphs together may still copy.
+    pub(super) budget: &'n Cell<Option<Bounds>>,
 }
 
 /// Compiles the child for one instance, whose rendered arguments are `args`.
@@ -35,7 +39,9 @@ pub fn read_child(graph: &SubGraph, args: &str, limits: &Limits) -> Result<Graph
         let tree = read::parse_as(graph.document.as_bytes(), limits, Format::Json)?;
         let args = read::parse_as(args.as_bytes(), limits, Format::Json)?.value;
         let args = if let Value::Map(entries) = args { entries } else { Vec::new() };
-        let (nesting, mut errors) = (Nesting { depth: 1, prefix_len: 0, imports: &graph.imports }, Errors::default());
+        let budget = &Cell::new(Some(Bounds::new(limits)));
+        let (nesting, mut errors) =
+            (Nesting { depth: 1, prefix_len: 0, imports: &graph.imports, budget }, Errors::default());
         let child = compile(
             tree,
             args.into_iter().map(|(key, value)| (key, Some(value))).collect(),
@@ -58,7 +64,8 @@ pub(super) fn read<'t>(
     limits: &Limits,
     errors: &mut Errors,
 ) -> Option<SubGraph> {
-    let place = Place { tree: node.tree.field("graph")?, path: &Path::Key(node.path, "graph") };
+    let place =
+        Place { tree: node.tree.field("graph").filter(|_| !errors.is_full())?, path: &Path::Key(node.path, "graph") };
     let (outer, name) = (resolver.declared.nesting, resolver.declared.nodes[resolver.of.0 as usize].name?);
     if let Value::String(file) = &place.tree.value {
         return place.reject(errors, || {
@@ -78,7 +85,8 @@ pub(super) fn read<'t>(
     tree.write_json(&mut document);
     let has_items = node.tree.field("for_each").or(node.tree.field("array")).is_some();
     let prefix_len = outer.prefix_len + name.len() + 1 + if has_items { INDEX_LENGTH } else { 0 };
-    let (args, nesting) = (arguments(node, errors)?, Nesting { depth: outer.depth + 1, prefix_len, imports: &imports });
+    let (args, nesting) =
+        (arguments(node, errors)?, Nesting { depth: outer.depth + 1, prefix_len, imports: &imports, ..outer });
     let child = errors.nested(place.path, |errors| compile(tree, args, nesting, limits, errors))?;
     let tools: BTreeSet<&Name> = child.nodes.iter().flat_map(NodeDefinition::tools).collect();
     let uses_store = child.uses_store()
@@ -155,6 +163,6 @@ fn compile<'t>(
         errors.add(&Path::Key(&Path::Root, &key.text), key.position, || message.to_owned());
     }
     entries.retain(|(key, _)| key.text != "params");
-    expansion::apply_to_child(entries, &params, limits, errors);
+    nesting.budget.set(expansion::apply_to_child(entries, &params, nesting.budget.take(), errors));
     (errors.count() == errors_before).then(|| compile_nested(&tree, limits, Bundle::OfSchedule, nesting, errors))?
 }

@@ -1,0 +1,174 @@
+//! `if`, `graph`, `approval` and the other node options, and sub-graphs from files.
+
+use std::collections::BTreeSet;
+
+use antfarm_model::document::{self, Format, Includes, ReadOptions};
+use antfarm_model::{GraphDefinition, Limits, SubGraph, WallTime};
+use expect_test::expect;
+
+use crate::{check, json, lines};
+
+fn read(text: &str) -> GraphDefinition {
+    with_files(text, &[]).unwrap_or_else(|errors| panic!("{errors}"))
+}
+
+fn with_files(text: &str, files: &[(&str, &str)]) -> Result<GraphDefinition, String> {
+    let (limits, mut options) = (Limits::default(), ReadOptions::default());
+    let mut read_file = |path: &str| {
+        files
+            .iter()
+            .find(|(name, _)| *name == path)
+            .map(|(_, text)| text.as_bytes().to_vec())
+            .ok_or(format!("no {path}"))
+    };
+    options.includes = Includes::of_document(text.as_bytes(), &limits, Format::Detect, &mut read_file);
+    let graph = document::read_graph(text.as_bytes(), &limits, &options).map_err(|errors| lines(&errors))?;
+    let sent = json(&document::expand(text.as_bytes(), &limits, &options).expect("it is valid"));
+    assert_eq!(document::read_graph(sent.as_bytes(), &limits, &ReadOptions::default()).as_ref(), Ok(&graph));
+    assert_eq!(graph.check_sound(), Ok(()));
+    Ok(graph)
+}
+
+#[test]
+fn errors_in_options_name_their_place() {
+    check(
+        "id: g
+nodes:
+  a: {tool: t, if: results.chek.rows > 0, optional: yes, backoff: {initial: 2m, max: 1m}}
+  check: {tool: t, if: item > params.n, when: none_failed}
+  c: {approval: {tokens: []}, timeout: 1h, if: 1 = 1}",
+        &expect![[r#"
+            3:20: nodes.a.if: line 1, column 1 of the condition: no node is named "chek"; did you mean "check"?
+            3:53: nodes.a.optional: must be true or false, not a string
+            3:67: nodes.a.backoff: initial must not be longer than max; 2m is longer than 1m
+            4:10: nodes.check: when: none_failed joins branches; name them in after
+            4:24: nodes.check.if: item needs for_each in the same node; a sub-graph gets it through args
+            4:24: nodes.check.if: line 1, column 8 of the condition: no parameter is named "n"
+            5:17: nodes.c.approval: is missing the required field prompt
+            5:26: nodes.c.approval.tokens: must name 1 to 64 tokens; omit it to allow any
+            5:40: nodes.c.timeout: does not apply to a node with approval; use deadline
+            5:48: nodes.c.if: line 1, column 3 of the condition: compare with `==`, `!=`, `<=` or `>=`"#]],
+    );
+}
+
+#[test]
+fn a_parameter_is_only_data_for_conditions_approvals_and_sub_graphs() {
+    check(
+        "id: g
+params: {p: x}
+nodes:
+  a: {tool: t, if: '{{ p }} == 1'}
+  b: {approval: {prompt: x, tokens: {$param: p}}, if: params.q}
+  c: {graph: {$param: p}, args: {$param: p}}
+  d: {graph: {nodes: {e: {tool: t, args: '{{ p }}'}}}}",
+        &expect![[r#"
+            4:20: nodes.a.if: a parameter is never inserted into a condition; read it as params.NAME
+            5:37: nodes.b.approval.tokens: a parameter cannot set who may answer; parameters are only data
+            5:55: nodes.b.if: no parameter is named "q"; declared: p
+            6:14: nodes.c.graph: a parameter cannot set graph; parameters are only data
+            6:33: nodes.c.args: a parameter cannot set the names of a sub-graph's parameters; parameters are only data
+            7:42: nodes.d.graph: a sub-graph sees only its node's args; add p: {$param: p} there"#]],
+    );
+}
+
+#[test]
+fn a_sub_graph_is_checked_at_submission() {
+    check(
+        "id: g
+nodes:
+  a: {for_each: [1], args: {s: {$item: ''}}, graph: {nodes: {x: {run: t, inputs: 'b/{{ s }}', timeout: {$param: s}}}}}
+  b: {args: {n: x, m: 1}, graph: {params: {n: 1, r: }, max_parallel: 1, nodes: {x: {run: 'echo {{ n }}'}}}}
+  b.x: {run: t, inputs: a}
+  c: {graph: other.yaml, retries: 1}",
+        &expect![[r#"
+            3:82: nodes.a.graph.nodes.x.inputs: no node is named "b"; a sub-graph sees other nodes only through its node's args and inputs
+            4:14: nodes.b.graph.params.n: must be a number, but the node's args give a string
+            4:20: nodes.b.graph.params: the node's args give a value, but no parameter is named "m"; declared: n, r
+            4:34: nodes.b.graph: its nodes are named b.NAME, so rename the node "b.x"
+            4:50: nodes.b.graph.params.r: has no default; give it in the node's args
+            4:56: nodes.b.graph.max_parallel: belongs in the submitted graph, where it covers all sub-graphs
+            4:90: nodes.b.graph.nodes.x.run: a parameter is never inserted into a command; pass it in args and read it as "$NAME"
+            5:25: nodes["b.x"].inputs: the sub-graph of "a" has no outputs; its result must be one $ref to a single node with outputs
+            6:14: nodes.c.graph: "other.yaml" was not read: only the antfarm command reads files, so put the sub-graph here
+            6:35: nodes.c.retries: does not apply to a node with graph; set it on the sub-graph's nodes"#]],
+    );
+}
+
+#[test]
+fn sub_graphs_nest_up_to_the_limit() {
+    let nested = |depth| {
+        format!("{{id: g, nodes: {{a: {}{{tool: t}}{}}}}}", "{graph: {nodes: {a: ".repeat(depth), "}}}".repeat(depth))
+    };
+    assert_eq!(read(&nested(SubGraph::MAX_DEPTH)).nodes[0].tools()[0].as_str(), "t");
+    assert!(with_files(&nested(SubGraph::MAX_DEPTH + 1), &[]).is_err_and(|error| error.contains("at most 5 deep")));
+}
+
+#[test]
+fn a_child_gets_arguments_as_data_and_inherits_defaults() {
+    let graph = read(
+        "{id: g, defaults: {retries: 7}, nodes: {a: {tool: t}, s: {args: {v: {$ref: a}, n: {$ref: a}},
+        graph: {params: {v: , n: 3}, nodes: {x: {tool: t, args: [{$param: v}, {$param: n}]}}}}}}",
+    );
+    let (sub_graph, args) = (graph.nodes[1].sub_graph().expect("it has one"), r#"{"v":{"$ref":"x"},"n":null}"#);
+    let node = &document::read_child(sub_graph, args, &Limits::default()).expect("it is valid").nodes[0];
+    assert_eq!((&*node.args.json, node.retries), (r#"[{"$ref":"x"},3]"#, Some(7)));
+}
+
+#[test]
+fn every_option_changes_the_digest() {
+    let nodes = [
+        "tool: t",
+        "tool: t, optional: true",
+        "tool: t, when: always",
+        "tool: t, when: none_failed",
+        "tool: t, backoff: 1s",
+        "tool: t, description: x",
+        "tool: t, if: true",
+        "approval: {prompt: x}",
+        "approval: {prompt: x, tokens: t}",
+        "graph: {nodes: {c: {tool: t}}}",
+        "graph: {nodes: {d: {tool: t}}}",
+    ];
+    let digest = |head: &str, node: &str| {
+        read(&format!("{{id: g, {head} nodes: {{a: {{tool: t}}, b: {{after: a, {node}}}}}}}")).digest()
+    };
+    let mut digests: BTreeSet<_> = nodes.iter().map(|node| digest("", node)).collect();
+    digests.extend(["params: {p: 1},", "params: {p: 2},"].map(|head| digest(head, "tool: t, if: params.p > 1")));
+    digests.insert(digest("on_cancel: cleanup,", "tool: t"));
+    assert_eq!(digests.len(), nodes.len() + 3);
+    assert_eq!(digest("on_cancel: stop,", "tool: t, optional: false"), digest("", "tool: t"));
+}
+
+#[test]
+fn a_file_is_relative_to_the_one_that_names_it_and_its_errors_name_both() {
+    let (main, outer) =
+        ("id: g\nnodes:\n  a: {graph: lib/a.yaml}", ("lib/a.yaml", "id: a\nnodes: {b: {graph: b.yaml}}"));
+    let graph = with_files(main, &[outer, ("lib/b.yaml", "nodes: {c: {tool: t}}")]);
+    assert_eq!(graph, Ok(read("{id: g, nodes: {a: {graph: {nodes: {b: {graph: {nodes: {c: {tool: t}}}}}}}}}")));
+    let inner = [
+        "\nnodes: {c: {tool: t, retires: 1}}",
+        "nodes: {c: {graph: b.yaml}}",
+        "nodes: {c: {graph: c.yaml}}",
+        "{",
+        "text",
+    ];
+    let errors = inner.map(|text| with_files(main, &[outer, ("lib/b.yaml", text)]).expect_err(text));
+    expect![[r#"
+        3:14: nodes.a.graph.nodes.b.graph.nodes.c.retires: in lib/b.yaml:2:22: unknown field "retires"; did you mean "retries"?
+        3:14: in lib/b.yaml:1:20: sub-graphs may nest at most 5 deep; does "lib/b.yaml" include itself?
+        3:14: in lib/b.yaml:1:20: no lib/c.yaml
+        3:14: in lib/b.yaml:1:1: invalid YAML: unclosed bracket '{'
+        3:14: in lib/a.yaml:2:20: "lib/b.yaml" must hold a graph, not a string"#]].assert_eq(&errors.join("\n"));
+}
+
+#[test]
+fn a_node_that_ignores_an_optional_approval_gets_a_warning() {
+    let graph = read(
+        "{id: g, nodes: {ok: {approval: {prompt: x}, optional: true},
+        a: {tool: t, after: ok}, b: {tool: t, if: results.ok != null}}}",
+    );
+    expect![[
+        r#"nodes.a.after: ok is optional, so this node also runs after a rejection; add if: results["ok"] != null"#
+    ]]
+    .assert_eq(&lines(&graph.warnings(WallTime(0))));
+}

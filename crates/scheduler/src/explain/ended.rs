@@ -60,10 +60,11 @@ impl View<'_> {
     /// The node's first dependency that failed or expired, or else the first that was skipped.
     fn without_result(&self, node: NodeNo) -> Option<(InstanceId, InstanceState)> {
         let shape = self.graph.shape();
-        let continues = shape.policies(node).1 == OnDeadline::Continue;
+
         let mut skipped = None;
         for (of, needs_result) in shape.node(node)?.dependencies() {
             let count = self.graph.instance_count(of.node);
+            let continues = shape.policies(of.node).1 == OnDeadline::Continue;
             let is_filter = of.index.is_none() && !self.graph.is_declined(of.node);
             for index in of.index.map_or(0..count, |index| index..index + 1) {
                 let id = InstanceId { graph: self.id.graph, node: of.node, index };

@@ -30,6 +30,14 @@ impl Pipeline {
         cluster.tool("work", CostClass::Cpu, EffectClass::Guarded);
         cluster.tool("pay", CostClass::Cpu, EffectClass::Irrevocable);
         cluster.forager("f", 100, &["work", "pay"]);
+        if level >= FeatureLevel::V3 {
+            let incarnation = cluster.incarnation(FORAGER);
+            cluster.apply(vec![Command::Lease(antfarm_scheduler::LeaseCommand::SetLevel {
+                forager: FORAGER,
+                incarnation,
+                level,
+            })]);
+        }
         cluster.submit(&format!("{{id: g, defaults: {{retries: 0}}, {fields}}}")).expect("it is valid");
         let mut pipeline = Self { cluster };
         pipeline.settle();

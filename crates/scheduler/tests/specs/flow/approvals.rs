@@ -71,3 +71,13 @@ fn only_a_named_token_may_answer() {
         assert!(p.explain("ok").ends_with("with the token release: checked\n"), "{}", p.explain("ok"));
     });
 }
+
+#[test]
+fn on_deadline_continue_does_not_bypass_an_approval() {
+    specify(
+        "on_deadline: continue, nodes: {ok: {approval: {prompt: x}, deadline: 1s}, ship: {tool: work, after: ok}}",
+        |p| {
+            assert_eq!(p.wait(1).states(), "expired: ok=expired ship=skipped");
+        },
+    );
+}

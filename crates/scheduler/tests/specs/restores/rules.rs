@@ -291,3 +291,42 @@ fn a_cluster_restored_by_0_1_1_follows_the_0_1_1_restore_rules_until_feature_lev
         assert!(cluster.state.snapshot().records().all(|record| record[1] <= 2), "0.1.1 can read the state");
     }
 }
+
+/// Restores a graph at level 3, resumes it, and lets the leader evaluate once.
+fn restored_and_evaluated(nodes: &str, before: impl Fn(&mut Cluster)) -> (Cluster, Cluster, ForagerNo) {
+    let (old, forager) = running_at(FeatureLevel::V3, nodes);
+    let mut cluster = restored(&old, NOW, 0);
+    work_after(&mut cluster, Span(LEASE.0 + 1));
+    before(&mut cluster);
+    assert!(!cluster.state.has_evaluations(), "it is paused");
+    resume(&mut cluster);
+    let done = cluster.state.evaluations(G, true).run(&antfarm_model::Limits::default());
+    cluster.apply(done.into_iter().map(|one| Command::Flow(Box::new(one.command))).collect());
+    reload(&mut cluster);
+    (old, cluster, forager)
+}
+
+#[test]
+fn an_irrevocable_node_needs_a_decision_if_its_child_starts_only_after_the_restore() {
+    let (old, mut cluster, forager) = restored_and_evaluated("sub: {graph: {nodes: {pay: {tool: pay}}}}", |_| {});
+    assert_eq!(states(&cluster, "sub.pay"), [NeedsDecision]);
+    let report = AttemptId { instance: cluster.id("g", "sub.pay"), fence: old.state.fence(LogIndex(900)) };
+    assert_eq!(
+        cluster.succeed(forager, report, "1"),
+        Err(Refusal::UnknownAttempt),
+        "its number may have been another's"
+    );
+    decide_item(&mut cluster, "sub.pay", 0, RETRY);
+    cluster.run_all("1");
+    assert_eq!(graph_state(&cluster), GraphState::Succeeded);
+}
+
+#[test]
+fn a_decision_to_retry_does_not_bypass_a_condition() {
+    let nodes = "pay: {tool: pay, if: false}, each: {tool: pay, for_each: [1], if: item > 1}";
+    let (_, cluster, _) = restored_and_evaluated(nodes, |cluster| {
+        decide_item(cluster, "pay", 0, RETRY);
+        decide_item(cluster, "each", 0, RETRY);
+    });
+    assert_eq!(["pay", "each"].map(|node| states(&cluster, node)), [[InstanceState::Skipped]; 2]);
+}

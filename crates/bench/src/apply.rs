@@ -25,7 +25,7 @@ pub(super) struct Apply {
     #[arg(value_parser = clap::value_parser!(u32).range(100..=1_000_000))]
     nodes: Vec<u32>,
     /// The feature level; level 1 has no work budget
-    #[arg(long, default_value_t = 2, value_parser = clap::value_parser!(u16).range(1..=2))]
+    #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u16).range(1..=3))]
     level: u16,
 }
 
@@ -34,7 +34,9 @@ impl Apply {
         let budget = (self.level > 1).then_some(State::DEFAULT_WORK_BUDGET);
         let mut report: BTreeMap<&str, BTreeMap<u32, Measured>> = BTreeMap::new();
         let mut table = Table::new(&["shape", "nodes", "longest, ms", "total, ms", "entries"]);
-        for (name, shape) in shapes::ALL.iter().chain(if self.level > 1 { shapes::LEVEL_2 } else { &[] }) {
+        for (name, shape) in
+            [shapes::ALL, shapes::LEVEL_2, shapes::LEVEL_3].into_iter().take(self.level.into()).flatten()
+        {
             for &nodes in &self.nodes {
                 console.progress(&format!("{name}: {nodes}"));
                 let measured = Trial::run(*shape, nodes, budget);
@@ -64,6 +66,14 @@ mod tests {
             assert!(measured.most_work <= u64::from(3 * BUDGET), "{name}: {measured:?}");
             // Also bound the number of events, to catch work that is not charged to the work budget.
             assert!(measured.most_events < NODES as usize / 2, "{name}: {measured:?}");
+        }
+    }
+
+    #[test]
+    fn the_leaders_rounds_stay_within_the_default_work_budget() {
+        for (name, shape) in shapes::LEVEL_3 {
+            let measured = Trial::run(*shape, 4 * NODES, Some(State::DEFAULT_WORK_BUDGET));
+            assert!(measured.most_work <= u64::from(State::DEFAULT_WORK_BUDGET), "{name}: {measured:?}");
         }
     }
 

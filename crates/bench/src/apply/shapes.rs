@@ -36,6 +36,9 @@ pub(super) const ALL: &[(&str, Shape)] = &[
 pub(super) const LEVEL_2: &[(&str, Shape)] =
     &[("for_each", for_each), ("failure handler", failure_handler), ("graph retry", graph_retry)];
 
+/// Shapes that need feature level 3. The size of the leader's rounds bounds their entries, besides the work budget.
+pub(super) const LEVEL_3: &[(&str, Shape)] = &[("sub-graphs", sub_graphs), ("item conditions", item_conditions)];
+
 /// The number of items in the 60 KB list that the source node of a fan-out returns.
 const ITEMS: u32 = 20_000;
 
@@ -137,6 +140,37 @@ fn for_each(trial: &mut Trial, n: u32) {
     trial.expect(Ready, count);
     trial.end((0..count).map(|index| id(1, index)), |_| list(1, 1));
     trial.expect(Ready, 1);
+}
+
+/// Runs a third as many items through a chain of three nodes, and retries the one that fails.
+fn sub_graphs(trial: &mut Trial, n: u32) {
+    let count = (n / 3).min(100_000);
+    let chain =
+        "a: {tool: noop, args: {$param: s}}, b: {tool: noop, args: {$ref: a}}, c: {tool: noop, args: {$ref: b}}";
+    let each = format!(
+        "for_each: {{$ref: list}}, args: {{s: {{$item: ''}}}}, graph: {{result: {{$ref: c}}, nodes: {{{chain}}}}}"
+    );
+    trial.submit_text(&format!(
+        "{{id: g, defaults: {{retries: 0}}, nodes: {{list: {{tool: noop}}, each: {{{each}}}}}}}"
+    ));
+    trial.end([id(0, 0)], |_| list(1, count));
+    trial.evaluate();
+    for step in 0..3 {
+        trial.end((0..count).map(|item| id(2 + 3 * item + step, 0)), |id| {
+            if id.node.0 == 4 { failed(id) } else { list(1, 1) }
+        });
+    }
+    trial.expect(Failed, 2);
+    trial.apply(vec![Command::RetryGraph(Retry { graph: GRAPH, run: 1, from: None, repeat_irrevocable: false })]);
+    trial.expect(Ready, 1);
+}
+
+fn item_conditions(trial: &mut Trial, n: u32) {
+    let count = n.min(250_000);
+    trial.submit_text("{id: g, nodes: {list: {tool: noop}, each: {tool: noop, for_each: {$ref: list}, if: item > 1}}}");
+    trial.end([id(0, 0)], |_| list(1, count));
+    trial.evaluate();
+    trial.expect(Skipped, count);
 }
 
 fn failure_handler(trial: &mut Trial, n: u32) {

@@ -78,8 +78,8 @@ impl Trial {
 
     pub(super) fn submit_text(&mut self, text: &str) {
         let limits = Limits { graph_bytes: u64::MAX, nodes: u32::MAX, ..Limits::default() };
-        let graph = document::graph_with(text.as_bytes(), &limits, &ReadOptions::default()).expect("it is valid");
-        self.apply(vec![Command::Submit(GraphSource::Inline(GraphSource::encode_workflow(&graph).into()))]);
+        let graph = document::read_graph(text.as_bytes(), &limits, &ReadOptions::default()).expect("it is valid");
+        self.apply(vec![Command::Submit(GraphSource::Inline(GraphSource::encode_graph(&graph).into()))]);
     }
 
     /// Assigns and ends the instances `ids`, with as many per log entry as fit.
@@ -109,6 +109,14 @@ impl Trial {
         let end =
             |&id: &AttemptId| Command::End { forager: FORAGER, attempts: id.into(), outcome: outcome(id.instance) };
         self.apply(attempts.iter().map(end).collect());
+    }
+
+    /// Applies the leader's verdicts and starts of children. Computing them is not timed, as it holds no lock.
+    pub(super) fn evaluate(&mut self) {
+        while self.state.has_evaluations() {
+            let done = self.state.evaluations(GraphNo(0), true).run(&Limits::default());
+            self.apply(done.into_iter().map(|one| Command::Flow(Box::new(one.command))).collect());
+        }
     }
 
     pub(super) fn advance_time(&mut self, span: Span) {

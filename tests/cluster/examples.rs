@@ -2,6 +2,7 @@
 
 mod etl;
 mod first_hour;
+mod flow;
 mod http_batch;
 mod map_reduce;
 pub(crate) mod train;

@@ -98,7 +98,7 @@ fn describe(operation: Operation, op: &mut Builder<'_>) {
         O::ListTokenChanges => op.page().query::<SearchQuery>().json::<views::TokenChangePage>(),
         O::ShowDurations => op.query::<CommonQuery>().json::<views::Durations>(),
         O::ShowStructure => op.query::<ParentQuery>().query::<CommonQuery>().json::<views::Structure>(),
-        O::ShowProgress => op.query::<ParentQuery>().query::<CommonQuery>().json::<views::Progress>(),
+        O::ShowProgress => op.query::<ParentQuery>().query::<CommonQuery>().json::<views::ProgressReport>(),
         O::ShowTimeline => {
             op.query::<crate::requests::TimelineQuery>().query::<CommonQuery>().json::<views::Timeline>()
         }

@@ -8,6 +8,7 @@
 
 pub(crate) mod archive;
 mod body;
+pub(crate) mod producers;
 pub(crate) mod target;
 
 use std::collections::BTreeSet;

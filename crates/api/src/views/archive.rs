@@ -59,4 +59,7 @@ pub struct NodeDuration {
     pub state: InstanceState,
     /// From the earliest start to the latest end of its instances' last attempts; null if it is unfinished or never ran.
     pub duration_ms: Option<u64>,
+    /// Whether the node is optional and has an instance that failed or expired; omitted if false.
+    #[serde(default, skip_serializing_if = "super::flow::is_default")]
+    pub tolerated: bool,
 }

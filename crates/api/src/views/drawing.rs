@@ -41,7 +41,6 @@ pub struct StructureNode {
 
 /// The states of the nodes in a graph's structure.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct Progress {
     /// The graph's sequence number.
     pub number: u64,
@@ -51,7 +50,7 @@ pub struct Progress {
 
 /// Consecutive nodes in one state, or one array node.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = RangeState))]
 pub struct StateRange {
     /// The state of the nodes. An array node takes its state from its instances: an active state outranks a failure,
     /// which outranks success.

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{NodeView, TroubleView};
+use super::{NodeView, StateRange, TroubleView};
 use crate::PendingKind;
 
 /// A graph's sub-graphs, tolerated failures, approvals and clean-up. Fields that are 0, false or empty are omitted.
@@ -53,6 +53,9 @@ pub struct NodeFlow {
     /// Whether the node failed or expired, and it or one of its parents is optional.
     #[serde(default, skip_serializing_if = "is_default")]
     pub tolerated: bool,
+    /// Whether the node declares `outputs`.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub has_outputs: bool,
     /// `failure`, `always` or `none_failed`.
     #[serde(default, skip_serializing_if = "is_default")]
     pub when: Option<String>,
@@ -162,6 +165,31 @@ pub struct ListedNodePage {
     pub nodes: Vec<ListedNode>,
     /// The `after` parameter for the next page; null on the last page.
     pub next: Option<String>,
+}
+
+/// The states of the nodes in a graph's structure.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = Progress))]
+pub struct ProgressReport {
+    /// The graph's sequence number.
+    pub number: u64,
+    /// Consecutive nodes in the same state, in submission order.
+    pub ranges: Vec<RangeReport>,
+}
+
+/// Consecutive nodes in one state, with their tolerated failures and pending approvals.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = StateRange))]
+pub struct RangeReport {
+    /// The nodes and their state.
+    #[serde(flatten)]
+    pub range: StateRange,
+    /// Whether each node has an instance that failed or expired, and is optional or below an optional node.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub tolerated: bool,
+    /// The number of instances of each node that wait for an answer.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub approvals: u32,
 }
 
 /// An instance that waits for an approval or a decision.

@@ -10,6 +10,7 @@ use serde_json::{Value, json};
 use crate::cli::Global;
 use crate::connection;
 use crate::console::Console;
+use crate::download::producers::producers;
 use crate::exit::{self, Exit, Stop};
 use crate::input::bundle;
 use crate::input::conversion_args::ConversionArgs;
@@ -92,7 +93,11 @@ impl Submit {
                 if !console.json() {
                     console.print(&outcome::summary(&finished))?;
                     console.hint(&hints::of_finished(&id, &finished));
-                    if let Some(node) = last_producer.filter(|_| graph.nodes.succeeded == graph.nodes.total) {
+                    let producer = match last_producer {
+                        Some(_) if has_options && graph.state == "succeeded" => last_stored(&id, client).await,
+                        declared => declared.filter(|_| graph.nodes.succeeded == graph.nodes.total),
+                    };
+                    if let Some(node) = producer {
                         console.hint(&format!("  its outputs:  antfarm node download {id}/{node} --to DIR"));
                     }
                 }
@@ -132,7 +137,11 @@ impl Submit {
         if let Some(bundle) = &submission.bundle {
             document["bundle"] = json!(bundle);
         }
-        let last_producer = submission.graph.nodes.iter().rfind(|node| has_outputs(node));
+        let last_producer = submission
+            .graph
+            .nodes
+            .iter()
+            .rfind(|node| has_outputs(node) || node.sub_graph().is_some_and(|it| it.uses_store));
         Ok(Sent {
             answer,
             document,
@@ -140,4 +149,10 @@ impl Submit {
             has_options: submission.graph.has_options(),
         })
     }
+}
+
+/// The last node with outputs in a graph that may skip or add nodes. A submitted node is preferred.
+async fn last_stored(graph: &str, client: &Client) -> Option<String> {
+    let stored = producers(graph, client).await.ok()?;
+    stored.into_iter().max_by_key(|it| it.flow.parent.is_none()).map(|it| it.node.id)
 }

@@ -2,7 +2,7 @@
 
 use antfarm_api::ProblemType;
 use antfarm_api::requests::{RejectRequest, RetryRequest};
-use antfarm_api::views::{GraphReport, Structure, TroubleView};
+use antfarm_api::views::{GraphReport, ProgressReport, Structure, TroubleView};
 use antfarm_client::{Client, Page};
 use antfarm_store::MemoryBackend;
 
@@ -73,6 +73,10 @@ async fn conditions_show_their_values_and_optional_failures_are_not_troubles() {
     submit(&cluster, graph).await;
     approve(&client, "n", "3").await;
     await_pending(&client, 2).await;
+    let progress: ProgressReport =
+        read(&client, "/v1/graphs/g/progress").await.expect("it exists").json().expect("JSON");
+    let marks: Vec<_> = progress.ranges.iter().map(|it| (it.approvals, it.tolerated)).collect();
+    assert_eq!(marks, [(0, false), (1, false), (0, true), (0, false)]);
     approve(&client, "some[1]", "7").await;
     client.reject("g", "sub.a", &RejectRequest::default()).await.expect("it waits");
     let GraphReport { details, flow, .. } = finished(&client).await;

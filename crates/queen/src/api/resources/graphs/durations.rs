@@ -23,7 +23,12 @@ fn durations(snapshot: &GraphSnapshot) -> Durations {
         let (state, _) = snapshot.states(snapshot.whole_node(node));
         let has_ended = state.is_final() && state != InstanceState::Skipped;
         let duration_ms = if has_ended { duration_ms(&snapshot.graph, node) } else { None };
-        NodeDuration { id: spec.id.to_owned(), state: state.to_api(), duration_ms }
+        NodeDuration {
+            id: spec.id.to_owned(),
+            state: state.to_api(),
+            duration_ms,
+            tolerated: snapshot.has_tolerated_failure(node),
+        }
     });
     Durations { nodes: nodes.collect(), total_nodes: shape.submitted_count() as u64 }
 }

@@ -70,11 +70,26 @@ impl GraphSnapshot {
         shape.owners(node).map(|child| child.parent().0).chain([node]).any(|node| shape.options(node).optional)
     }
 
+    pub(super) fn has_tolerated_failure(&self, node: NodeNo) -> bool {
+        self.may_fail(node) && self.instances_of(std::iter::once(node)).any(|(_, one)| is_failure(one.state))
+    }
+
+    /// The number of the selected instances that wait for an answer.
+    pub(super) fn approvals(&self, node_ref: NodeRef) -> u32 {
+        let indexes = if self.asking.is_empty() { 0..0 } else { self.indexes(node_ref) };
+        count(
+            indexes
+                .filter_map(|index| self.graph.instance(node_ref.node, index))
+                .filter(|one| one.stage() == Stage::Asking),
+        )
+    }
+
     /// The view for lists, which omits the values of a condition.
     pub(crate) fn node_flow(&self, node_ref: NodeRef) -> NodeFlow {
         let (graph, node, mut flow) = (&self.graph, node_ref.node, NodeFlow::default());
         let options = graph.shape().options(node);
         flow.description = options.description.as_deref().map(str::to_owned);
+        flow.has_outputs = graph.shape().has_outputs_at(node);
         flow.optional = options.optional;
         flow.tolerated = self.may_fail(node) && is_failure(self.states(node_ref).0);
         flow.when = match graph.shape().when(node) {
@@ -88,8 +103,7 @@ impl GraphSnapshot {
         flow.approval = options.approval().map(|approval| ApprovalView {
             prompt: approval.prompt.to_string(),
             tokens: approval.tokens.iter().map(ToString::to_string).collect(),
-            pending: (self.indexes(node_ref).filter_map(|index| graph.instance(node, index)))
-                .any(|one| one.stage() == Stage::Asking && graph.state_of(one) == InstanceState::Waiting),
+            pending: self.approvals(node_ref) > 0,
             answer: node_ref.index.and_then(|index| graph.answer(node, index)).map(answer_view),
         });
         flow.sub_graph = options.sub_graph().map(|_| SubGraphView {

@@ -6,7 +6,7 @@ use std::time::Duration;
 use antfarm_client::api::{Operation, ProblemType, headers};
 use antfarm_client::{Ask, Client, ClientError, Problem};
 use antfarm_env::Net;
-use antfarm_model::{DrillId, StoreMarker, TokenHash};
+use antfarm_model::{DrillId, FeatureLevel, StoreMarker, TokenHash};
 use antfarm_scheduler::State;
 use anyhow::{Context as _, bail};
 use serde_json::{Value as Json, json};
@@ -15,6 +15,7 @@ use tokio::time::{Instant, sleep};
 use super::super::harness::{Harness, TIMEOUT, http};
 use super::super::plan::Plan;
 use super::super::tokens;
+use super::Conditions;
 use super::model::{Change, Phase, Subject, Value};
 use super::relay::{Relay, exchange};
 use super::search::Outcome;
@@ -51,12 +52,17 @@ pub(super) struct Calls<'a> {
 impl<'a> Calls<'a> {
     /// Cuts the power of the second forager while it runs an irrevocable program, which leaves a node that needs a
     /// decision.
-    pub(super) async fn prepare(harness: &'a Harness, plan: &Plan, duplicates: bool) -> anyhow::Result<Self> {
+    pub(super) async fn prepare(harness: &'a Harness, plan: &Plan, conditions: Conditions) -> anyhow::Result<Self> {
+        let Conditions { duplicates, level, .. } = conditions;
         let relay = Net::new(Relay::new(harness.env.clone(), harness.net.clone(), plan.seed, duplicates));
         let direct = harness.client(&harness.queen_ids(), TIMEOUT);
         for (name, effects) in [("endless", "irrevocable"), ("nowhere", "pure")] {
             let tool = json!({"name": name, "cost_class": "io", "effects": effects});
             direct.define_tool(&serde_json::from_value(tool)?).await?;
+        }
+        for id in ["approved", "rejected"].into_iter().filter(|_| level >= FeatureLevel::V3) {
+            let graph = json!({"id": id, "nodes": {"n": {"approval": {"prompt": "Continue?"}}}});
+            direct.submit(graph.to_string(), JSON).await?;
         }
         let lost = &harness.foragers()[1];
         let graph = json!({"id": "decided", "nodes": {"n": {"tool": "endless", "pin": lost.name}}});
@@ -146,6 +152,7 @@ impl<'a> Calls<'a> {
             O::SubmitGraph => graph(0),
             O::RetryGraph => json!({"run": change.run()}),
             O::DecideNode => json!({"verdict": "succeed", "fence": self.fence, "result": number}),
+            O::ApproveNode | O::RejectNode => json!({"why": number.to_string()}),
             O::CreateToken => json!({"role": "read", "sha256": TokenHash::of(&number.to_le_bytes()).to_string()}),
             O::PutMember => json!({"id": MEMBER, "http": address(0), "raft": address(100)}),
             O::MoveMember => json!({"http": address(0), "raft": address(100)}),
@@ -157,6 +164,8 @@ impl<'a> Calls<'a> {
         };
         let name = match operation {
             O::DecideNode => "decided".to_owned(),
+            O::ApproveNode => "approved".to_owned(),
+            O::RejectNode => "rejected".to_owned(),
             O::DrainForager | O::UndrainForager => self.harness.foragers()[0].name.clone(),
             O::RemoveForager => self.harness.foragers()[1].name.clone(),
             O::MoveMember | O::RemoveMember => MEMBER.to_string(),
@@ -185,6 +194,8 @@ impl<'a> Calls<'a> {
         let forager = |number: usize| format!("/v1/foragers/{}", self.harness.foragers()[number].name);
         let view = match subject {
             Subject::Decision => self.get("/v1/graphs/decided/results").await?,
+            Subject::Approved => self.get("/v1/graphs/approved/nodes/n").await?,
+            Subject::Rejected => self.get("/v1/graphs/rejected/nodes/n").await?,
             Subject::Drill => self.at_leader("/v1/drill").await?["drill"].take(),
             Subject::Graph => self.get("/v1/graphs/subject").await?,
             Subject::Leader | Subject::Level => self.at_leader("/v1/cluster").await?,
@@ -277,6 +288,10 @@ fn value(subject: Subject, view: &Json) -> anyhow::Result<Value> {
     Ok(match subject {
         Subject::Decision if view["results"][0]["result"].is_null() => Value::new(Phase::Paused, 0, 0),
         Subject::Decision => Value::new(Phase::Ended, number(&view["results"][0]["result"])?, 0),
+        Subject::Approved | Subject::Rejected => match view["flow"]["approval"]["answer"]["why"].as_str() {
+            Some(why) => Value::new(Phase::Ended, why.parse()?, 0),
+            None => Value::new(Phase::Paused, 0, 0),
+        },
         Subject::Drill => Value::new(phase()?, view["plan"].as_str().unwrap_or_default().parse()?, 0),
         Subject::Graph => Value::new(phase()?, 0, number(&view["run"])?),
         Subject::Leader => Value::new(Phase::Active, number(&view["leader"])?, 0),

@@ -21,6 +21,9 @@ pub(super) enum Subject {
     Store,
     /// The objects of another cluster.
     Inherited,
+    /// An approval that callers approve. It takes only one answer, so each route has its own.
+    Approved,
+    Rejected,
 }
 
 /// The state of a subject.
@@ -80,6 +83,8 @@ impl Subject {
             O::PutTool | O::DeleteTool => Self::Tool,
             O::AdoptStore => Self::Store,
             O::PruneStore => Self::Inherited,
+            O::ApproveNode => Self::Approved,
+            O::RejectNode => Self::Rejected,
             _ => return None,
         })
     }
@@ -145,7 +150,9 @@ impl Change {
                 run if run < count || (is_live && count > 1) => Some(value),
                 _ => (phase == Ended).then_some(counted.with(Active)),
             },
-            O::DecideNode => (phase == Paused).then_some(Value::new(Ended, self.number, 0)),
+            O::DecideNode | O::ApproveNode | O::RejectNode => {
+                (phase == Paused).then_some(Value::new(Ended, self.number, 0))
+            }
             O::AdoptStore => Some(counted),
             O::RevokeForager | O::PruneStore => Some(value.with(Ended)),
             O::CreateToken => (phase != Active).then_some(counted.with(Active)),

@@ -12,7 +12,7 @@ use crate::levels::Rule;
 use crate::machine::State;
 use crate::state::{
     Activated, AttemptId, AttemptTimes, ClosedAttempt, ClusterUid, Ending, GENERATION_SHIFT, GraphPhase, GraphRecord,
-    InstanceState, LeaseTerms, Policy, Position, Predecessor, Reply, Restore, RestorePause, RestorePlan,
+    InstanceState, LeaseTerms, Policy, Position, Predecessor, Reply, Restore, RestorePause, RestorePlan, Stage,
 };
 
 /// A restored cluster's log index jumps ahead by this much, so that a client that resumes an event stream of the
@@ -129,7 +129,7 @@ fn require_decisions(graph: &mut GraphRecord, nodes: impl Iterator<Item = NodeNo
             }
             graph.change_equal(&run, |instance| {
                 let is_recorded = instance.may_still_run();
-                instance.state = InstanceState::NeedsDecision;
+                (instance.state, instance.stage) = (InstanceState::NeedsDecision, Stage::None);
                 let history = instance.history_mut();
                 history.held_until = None;
                 history.text = Some(Arc::clone(why));

@@ -10,7 +10,7 @@ use super::{Answer, Step};
 use crate::command::{PassedDeadlines, Refusal};
 use crate::levels::Rule;
 use crate::machine::State;
-use crate::state::{Anchor, InstanceId, InstanceState, Instances, Shape, Task};
+use crate::state::{Anchor, ConditionState, InstanceId, InstanceState, Instances, Shape, Task};
 
 impl Step<'_> {
     /// Whether the graph was submitted before the latest restore. Always `false` at feature level 2, whose logs must
@@ -34,10 +34,17 @@ impl Step<'_> {
         if !self.is_restored(graph) || self.may_start(graph, node) || planted(Bug::RestoreIgnoresOrder) {
             return false;
         }
-        self.graph_mut(graph).map(|record| record.restored_mut().withhold(node, instances.range())).is_some()
+        let Some(record) = self.graph_mut(graph) else { return false };
+        record.restored_mut().withhold(node, instances.range());
+        // A failed evaluation leaves no verdict, so only another evaluation can release these instances.
+        if record.condition(node) == ConditionState::Unknown && !record.is_reached(node) {
+            let shape = Arc::clone(&record.shape);
+            self.resolve_node(graph, &shape, node);
+        }
+        true
     }
 
-    /// Releases the successors that [`Step::withhold`] deferred, now that the node may start.
+    /// Releases the successors that [`Step::withhold`] deferred, now that the node may start or its `if` has failed.
     pub(super) fn release_withheld(&mut self, graph: GraphNo, node: NodeNo) {
         let restored = self.state.graph(graph).and_then(|record| record.restored.as_ref());
         let Some(indexes) = restored.and_then(|restored| restored.unreleased.get(&node)).cloned() else { return };
@@ -45,7 +52,8 @@ impl Step<'_> {
             record.restored_mut().unreleased.remove(&node);
         }
         self.charge(cost::STEP + indexes.len() / cost::BULK);
-        let settle = |(&index, ()): (&u32, &())| self.settle(&Instances::one(InstanceId { graph, node, index }), true);
+        let settle =
+            |(&index, ()): (&u32, &())| self.settle_now(&Instances::one(InstanceId { graph, node, index }), true);
         let releases: Vec<Task> = indexes.iter().filter_map(settle).collect();
         for task in releases {
             self.spawn(graph, [Some(task)]);

@@ -17,6 +17,11 @@ impl Step<'_> {
         if with_result && self.withhold(instances) {
             return None;
         }
+        self.settle_now(instances, with_result)
+    }
+
+    /// Like [`Step::settle`], even if a restored graph would defer it.
+    pub(super) fn settle_now(&mut self, instances: &Instances, with_result: bool) -> Option<Task> {
         let Instances { graph, node, start, len } = *instances;
         let graph = self.graph_mut(graph)?;
         let progress = graph.progress_mut(node)?;

@@ -45,6 +45,7 @@ impl Step<'_> {
             Ok(true) => self.resolve_node(graph, &shape, node),
             Ok(false) => self.skip_untriggered(graph, node),
             Err(why) => {
+                self.release_withheld(graph, node);
                 let change = Change::Fail(Failure::Condition(why).text());
                 self.spawn(graph, [Some(Task::Sweep { node, next: 0, change })]);
             }

@@ -1,6 +1,7 @@
 //! A restored cluster issues higher epochs and fences than the old cluster, and repeats no work that must not run
 //! twice.
 
+mod conditions;
 mod rules;
 
 use antfarm_model::{

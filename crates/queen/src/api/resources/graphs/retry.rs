@@ -40,7 +40,9 @@ fn command(snapshot: &GraphSnapshot, request: &RetryRequest) -> Result<Retry, Pr
     if from.as_ref().is_some_and(|node| node.contains('[')) {
         return Err(Problem::bad_request("from must name a whole node, without an index"));
     }
-    let from = from.as_deref().map(|node| snapshot.node_ref(node)).transpose()?.map(|node_ref| node_ref.node);
+    // A resent request changes nothing, and its first copy may have discarded the child that `from` names.
+    let from = from.as_deref().filter(|node| !(node.contains('.') && run.is_some_and(|run| run < current)));
+    let from = from.map(|node| snapshot.node_ref(node)).transpose()?.map(|node_ref| node_ref.node);
     let run = match run.unwrap_or(current) {
         0 => return Err(Problem::bad_request("run counts from 1")),
         // A retry is already in progress, so treat this request as a duplicate of the one that started it.

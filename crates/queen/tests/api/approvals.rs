@@ -73,7 +73,8 @@ async fn only_a_named_token_answers_and_a_resent_answer_does_not_reach_the_next_
     let cluster = Cluster::with_auth(THREE_QUEENS, &[]).await;
     let secret = create(&cluster, "ci", TokenRole::Submit, None).await;
     let (client, ci) = (cluster.client(), cluster.client_as(&cluster.followers().await, &secret));
-    let graph = "{id: g, nodes: {a: {approval: {prompt: A, tokens: [ci, typo]}}}}";
+    let graph = "{id: g, nodes: {a: {approval: {prompt: A, tokens: [ci, typo]}},
+        b: {after: a, approval: {prompt: B, tokens: bootstrap}}}}";
     let warnings = client.submit(graph, YAML).await.expect("it is valid").graph.warnings;
     assert!(matches!(&warnings[..], [one] if one.message.contains("named typo")), "{warnings:?}");
     let forged = ApproveRequest { by: "ci".to_owned(), ..ApproveRequest::default() };

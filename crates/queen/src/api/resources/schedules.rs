@@ -75,7 +75,7 @@ pub(crate) async fn put(
     }
     let about_timing = antfarm_calendar::warnings(&schedule.timing, &schedule.timezone, now);
     warnings.extend(run_node.and_then(|node| api.shell_warning(&node)));
-    warnings.extend(api.approver_warnings(&approvers, now));
+    warnings.extend(api.approver_warnings(&approvers));
 
     let is_same = |old: &ScheduleRecord| **old.definition() == schedule && old.bundle() == bundle;
     let is_stored = api.shared.replica.read(|state| state.schedule(&id).is_some_and(is_same));

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use antfarm_model::{Fault, GraphDefinition, Name, TokenRole, WallTime};
+use antfarm_model::{Fault, GraphDefinition, Name, TokenRole};
 use serde_json::Value;
 
 use crate::api::Api;
@@ -51,7 +51,7 @@ impl Approvers {
 }
 
 impl Api {
-    pub(crate) fn approver_warnings(&self, Approvers(named): &Approvers, now: WallTime) -> Vec<Fault> {
+    pub(crate) fn approver_warnings(&self, Approvers(named): &Approvers) -> Vec<Fault> {
         let warning =
             |node: &String, message| Fault { path: format!("{node}.approval.tokens"), position: None, message };
         if !self.shared.options.auth_enabled {
@@ -60,8 +60,10 @@ impl Api {
         }
         let can_answer = |name: &Name| {
             self.shared.replica.read(|state| {
-                let mut tokens = state.tokens().map(|(_, token)| token).filter(|token| token.name == *name);
-                tokens.any(|token| token.revoked.is_none() && !token.is_expired(now) && token.role >= TokenRole::Submit)
+                let stored = state.tokens().filter(|(_, token)| token.name == *name).map(|(hash, _)| *hash);
+                let mut valid =
+                    stored.chain(self.bootstrap_token).filter_map(|hash| self.valid_token(state, hash).ok());
+                valid.any(|token| token.name == *name && token.role >= TokenRole::Submit)
             })
         };
         let message = |name| {

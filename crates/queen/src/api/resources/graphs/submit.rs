@@ -64,7 +64,7 @@ pub(crate) async fn submit(
     }
     warnings.extend(run_node.and_then(|node| api.shell_warning(&node)));
     warnings.extend(requirements.iter().filter_map(|(labels, node)| api.label_warning(node, labels)));
-    warnings.extend(api.approver_warnings(&approvers, now));
+    warnings.extend(api.approver_warnings(&approvers));
     drop(body);
     let commit = api.commit_graph(&id, bytes, demand, part_bytes(&limits));
     let new = if planted(Bug::AckBeforeCommit) {

@@ -14,6 +14,7 @@ import { Graph } from "./graphs/graph";
 import { Graphs } from "./graphs/list";
 import { Submit } from "./graphs/submit";
 import { Login } from "./login";
+import { Pending, PendingCount } from "./pending";
 import { link, route } from "./router";
 import { Schedule, Schedules } from "./schedules";
 import { dark, toggleTheme } from "./theme";
@@ -22,6 +23,7 @@ import { computed } from "@preact/signals";
 const SECTIONS = {
   cluster: "Cluster",
   graphs: "Graphs",
+  pending: "Pending",
   archive: "Archive",
   foragers: "Foragers",
   schedules: "Schedules",
@@ -55,7 +57,7 @@ export function App(): JSX.Element {
         <nav aria-label="Sections">
           {Object.entries(seesChanges.value ? { ...SECTIONS, changes: "Changes" } : SECTIONS).map(([name, title]) => (
             <a key={name} href={link([name])} aria-current={name === section ? "page" : undefined}>
-              {title}
+              {title} {name === "pending" && isConnected.value && <PendingCount />}
             </a>
           ))}
         </nav>
@@ -79,6 +81,8 @@ function View({ section, id }: { section: string; id?: string }): JSX.Element {
       return id === "restore" ? <Restore /> : <Cluster />;
     case "graphs":
       return id === undefined ? <Graphs /> : <Graph id={id} />;
+    case "pending":
+      return <Pending />;
     case "archive":
       return <Graphs archived />;
     case "changes":

@@ -40,6 +40,12 @@ test("every view", async ({ page, cluster }) => {
   await expect(page.getByRole("link", { name: "validate: 1 failed" })).toBeVisible();
   await cluster.run("drill", "run", "kill-leader", "--trials", "1", "--yes");
   await cluster.submit("invoices", { send: { tool: "send", timeout: "1s" } });
+  const rollout = {
+    lint: { tool: "fail", retries: 0, optional: true },
+    sign: { approval: { prompt: "Deploy to this region?" }, after: ["lint"] },
+    deploy: { tool: "noop", if: "results.sign" },
+  };
+  await cluster.submit("release", { region: { array: { count: 2 }, graph: { nodes: rollout } } });
   await cluster.submit(
     "genomes",
     workflow(500, (lane) => 300 + ((lane * 37) % 900)),
@@ -55,6 +61,8 @@ test("every view", async ({ page, cluster }) => {
     timeline: "graphs/nightly-etl?view=timeline",
     nodes: "graphs/nightly-etl?view=nodes&node=transform",
     decision: "graphs/invoices?node=send",
+    approval: "graphs/release?node=region.1.sign",
+    pending: "pending",
     submit: "submit",
     foragers: "foragers",
     forager: "foragers/forager-3",

@@ -10,6 +10,7 @@ import { Empty, Loaded, Message } from "../components/feedback";
 import { Table } from "../components/layout";
 import { Badge } from "../components/state";
 import { bytes, count } from "../format";
+import { PendingNotice } from "../pending";
 import { link } from "../router";
 import { Backups } from "./backups";
 import { Charts, recentRate } from "./charts";
@@ -47,6 +48,7 @@ export function Cluster(): JSX.Element {
       </dl>
       <Alarms alarms={cluster.alarms} />
       <RestoreNotice />
+      <PendingNotice />
       {cluster.ready_foragers === 0 && (
         <p class="callout warn">
           No <a href={link(["foragers"])}>forager</a> is ready, so no node can start.

@@ -16,6 +16,17 @@ export function parseExact(text: string): unknown {
   });
 }
 
+/** Serializes a request with one more field, unless `json` is empty. Parsing `json` would round large numbers. */
+export function withJson(body: object, name: string, json: string): string {
+  if (!json) return JSON.stringify(body);
+  try {
+    JSON.parse(json);
+  } catch (error) {
+    throw new Error(`The ${name} is not valid JSON: ${(error as Error).message}`, { cause: error });
+  }
+  return `${JSON.stringify(body).slice(0, -1)},"${name}":${json}}`;
+}
+
 export function Json({ value, label }: { value: unknown; label: string }): JSX.Element {
   const text = useMemo(
     () => (typeof value === "string" && value.includes("\n") ? value : JSON.stringify(value ?? null, null, 2)),

@@ -5,19 +5,20 @@ import { useMemo, useState } from "preact/hooks";
 import { api, call } from "../api/client";
 import { usePoll } from "../api/poll";
 import type { Schemas } from "../api/types";
-import { Bundle } from "../components/download";
-import { Loaded, Message } from "../components/feedback";
-import { Badge, present, ProgressBar, tone } from "../components/state";
-import { count, gist, time, words } from "../format";
+import { Loaded } from "../components/feedback";
+import { Badge } from "../components/state";
+import { count } from "../format";
 import { GroupPanel } from "../node/members";
 import { NodePanel } from "../node/node";
-import { linkWith, nodeLink, route } from "../router";
+import { linkWith, route } from "../router";
 import { GraphActions } from "./actions";
 import { Gantt } from "./gantt";
 import { expand, group } from "./grouping";
-import { ARCHIVE_MS, Elapsed } from "./list";
+import { ARCHIVE_MS } from "./list";
 import { Nodes } from "./nodes";
 import { Picture } from "./picture";
+import { Breadcrumbs, prefixOf } from "./sub-graph";
+import { Summary } from "./summary";
 
 const VIEWS = { picture: "Picture", timeline: "Timeline", nodes: "Nodes" };
 /** A finished graph changes only with its run, which the summary shows. */
@@ -36,7 +37,9 @@ export function Graph({ id }: { id: string }): JSX.Element {
     <>
       <div class="title">
         <h1>
-          {id} {polled.data && <Badge state={polled.data.state} />} {isArchived && <Badge state="archived" />}
+          {id} {polled.data && <Badge state={polled.data.state} />}{" "}
+          {polled.data?.flow?.cleaning_up && <Badge state="cleaning_up" as="warn" />}
+          {isArchived && <Badge state="archived" />}
         </h1>
         {polled.data && !isArchived && <GraphActions graph={polled.data} />}
       </div>
@@ -52,77 +55,33 @@ export function Graph({ id }: { id: string }): JSX.Element {
   );
 }
 
-function Summary({ graph }: { graph: Schemas["GraphReport"] }): JSX.Element {
-  const { nodes, troubles = [], run = 1, submitted_by, max_parallel, masked_results } = graph;
-  return (
-    <section class="card" aria-label="Summary">
-      <ProgressBar counts={nodes} />
-      <p class="legend">
-        {present(nodes).map((state) => (
-          <a key={state} href={linkWith({ view: "nodes", state, after: undefined, group: undefined })}>
-            <i data-state={state} /> {count(nodes[state])} {words(state)}
-          </a>
-        ))}
-        <span class="muted">
-          Submitted {time(graph.submitted_at)}
-          {submitted_by && ` by ${submitted_by}`} · <Elapsed graph={graph} />
-          {run > 1 && ` · run ${run}`}
-          {max_parallel != null && ` · at most ${count(max_parallel)} in parallel`}
-          {graph.bundle && (
-            <>
-              {" · bundle "}
-              <Bundle digest={graph.bundle} />
-            </>
-          )}
-        </span>
-      </p>
-      {troubles.map(({ id, state, reason }) => (
-        <p key={id} class={`callout clipped ${tone(state)}`}>
-          <a href={nodeLink(id)}>{id}</a> {words(state)}
-          {reason && <Message text={`: ${gist(reason)}`} />}
-        </p>
-      ))}
-      {masked_results && <Masked of={masked_results} />}
-    </section>
-  );
-}
-
-function Masked({ of: { count: total, first } }: { of: Schemas["MaskedResults"] }): JSX.Element {
-  return (
-    <p class="callout warn">
-      Masking changed the {total === 1 ? "result" : "results"} of{" "}
-      {first.map((id, position) => [
-        position > 0 && ", ",
-        <a key={id} href={nodeLink(id)}>
-          {id}
-        </a>,
-      ])}
-      {total > first.length && ` and ${count(total - first.length)} more`}: a secret was replaced by ***.
-    </p>
-  );
-}
-
 function Views({ graph }: { graph: Schemas["GraphReport"] }): JSX.Element {
   const { id } = graph;
-  const { node, group: selected, view: wanted = "" } = route.value.query;
+  const { node, parent, group: selected, view: wanted = "" } = route.value.query;
   const view = Object.hasOwn(VIEWS, wanted) ? wanted : "picture";
   const polling = {
     id,
     everyMs: graph.finished_at ? FINISHED_MS : RUNNING_MS,
     revision: [graph.run, graph.state].join(),
   };
-  const params = { path: { id } };
-  const structure = usePoll(id, () => call(api.GET("/v1/graphs/{id}/structure", { params })), Infinity);
+  const params = { path: { id }, query: { parent } };
+  // A retry can replace a sub-graph, but never the submitted nodes.
+  const level = parent ? [id, parent, graph.run].join() : id;
+  const structure = usePoll(level, () => call(api.GET("/v1/graphs/{id}/structure", { params })), Infinity);
   const needsProgress = view === "picture" || selected !== undefined;
   const loadProgress = async (): Promise<ReturnType<typeof expand>> =>
     needsProgress ? expand(await call(api.GET("/v1/graphs/{id}/progress", { params }))) : [];
-  const progress = usePoll(`${id} ${String(needsProgress)}`, loadProgress, polling.everyMs, polling.revision);
+  const progress = usePoll(`${level} ${String(needsProgress)}`, loadProgress, polling.everyMs, polling.revision);
   const nodes = structure.data?.nodes;
-  const grouping = useMemo(() => group(nodes ?? []), [nodes]);
+  const prefix = prefixOf(parent);
+  const grouping = useMemo(
+    () => group(nodes?.map((one) => ({ ...one, id: one.id.slice(prefix.length) })) ?? []),
+    [nodes, prefix],
+  );
   const box = selected === undefined ? undefined : grouping.boxes[Number(selected)];
   return (
     <div class="split">
-      <section class="card" aria-label="Graph">
+      <section class="card views" aria-label="Graph">
         <nav class="tabs" aria-label="Views">
           {Object.entries(VIEWS).map(([name, title]) => (
             <a
@@ -134,13 +93,16 @@ function Views({ graph }: { graph: Schemas["GraphReport"] }): JSX.Element {
             </a>
           ))}
         </nav>
+        {parent && view !== "timeline" && <Breadcrumbs graph={id} parent={parent} />}
         {view === "timeline" && <Gantt {...polling} everyMs={2 * polling.everyMs} />}
         {view === "nodes" && <Nodes {...polling} />}
         {view === "picture" && (
           <Loaded from={structure}>
             {({ nodes, total_nodes, omits_edges }) => (
               <>
-                <Loaded from={progress}>{(data) => <Picture grouping={grouping} progress={data} />}</Loaded>
+                <Loaded from={progress}>
+                  {(data) => <Picture grouping={grouping} progress={data} prefix={prefix} />}
+                </Loaded>
                 <p class="muted">
                   {total_nodes > nodes.length &&
                     `Only the first ${count(nodes.length)} of ${count(total_nodes)} nodes are drawn. `}
@@ -148,6 +110,7 @@ function Views({ graph }: { graph: Schemas["GraphReport"] }): JSX.Element {
                   {omits_edges && "Some edges are not drawn. "}
                   {grouping.boxes.length < nodes.length &&
                     `${count(nodes.length)} nodes are grouped into ${grouping.boxes.length} boxes. `}
+                  {grouping.boxes.some(({ isParent }) => isParent) && "A double border marks a sub-graph. "}
                   Select a box for details.
                 </p>
               </>
@@ -156,7 +119,7 @@ function Views({ graph }: { graph: Schemas["GraphReport"] }): JSX.Element {
         )}
       </section>
       {node !== undefined ? (
-        <NodePanel key={node} graph={graph} name={node} nodes={nodes ?? []} />
+        <NodePanel key={node} graph={graph} name={node} isBesidePicture={view === "picture"} nodes={nodes ?? []} />
       ) : (
         box && <GroupPanel key={selected} box={box} nodes={nodes ?? []} progress={progress.data ?? []} />
       )}

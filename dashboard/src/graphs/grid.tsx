@@ -9,6 +9,7 @@ import { Loaded } from "../components/feedback";
 import { tone } from "../components/state";
 import { count, duration, time, words } from "../format";
 import { link } from "../router";
+import { stateOf } from "./grouping";
 
 const MAX_RUNS = 30;
 /** Leaves some of the browser's six connections to the other polls. */
@@ -101,7 +102,8 @@ function Grid({ columns }: { columns: Column[] }): JSX.Element {
 
 function Cell({ graph, node }: { graph: string; node?: Schemas["NodeDuration"] }): JSX.Element {
   if (!node) return <td />;
-  const { id, state, duration_ms } = node;
+  const { id, duration_ms } = node;
+  const state = stateOf(node);
   const took = duration_ms == null ? "" : duration(duration_ms);
   return (
     <td>

@@ -1,6 +1,7 @@
 // Reduces a graph to few enough boxes and edges to be readable.
 
-import type { Counts, InstanceState, Schemas } from "../api/types";
+import type { Schemas } from "../api/types";
+import { isFailure, refine, type ShownCounts, type ShownState } from "../components/state";
 
 type Node = Schemas["StructureNode"];
 
@@ -16,6 +17,8 @@ export interface Box {
   label: string;
   /** Positions in the graph's structure. */
   members: number[];
+  /** Whether it is one node with `graph`. */
+  isParent?: boolean;
 }
 
 export interface Grouping {
@@ -78,6 +81,7 @@ function groupBy(nodes: Node[], keyOf: (position: number) => [key: string, label
   return {
     boxes: [...boxes.values()].map(({ label, members }) => ({
       members,
+      isParent: members.length === 1 && nodes[members[0] ?? 0]?.tool === "antfarm.graph",
       label: members.length === 1 ? (nodes[members[0] ?? 0]?.id ?? "") : label,
     })),
     edges: [...edges].map((edge) => [Math.floor(edge / MAX_BOXES), edge % MAX_BOXES]),
@@ -119,26 +123,34 @@ export function expand({ ranges }: Schemas["Progress"]): NodeProgress[] {
 }
 
 /** States by how much they need attention. */
-export const URGENCY: InstanceState[] = [
+export const URGENCY: ShownState[] = [
   "failed",
   "expired",
   "needs_decision",
+  "needs_approval",
   "running",
   "assigned",
   "ready",
   "waiting",
   "cancelled",
-  "skipped",
+  "tolerated",
   "succeeded",
+  "skipped",
 ];
 
+/** The state that stands for a whole node. */
+export function stateOf({ state, tolerated, approvals }: NodeProgress = { state: "waiting" }): ShownState {
+  return approvals ? "needs_approval" : tolerated && isFailure(state) ? "tolerated" : state;
+}
+
 /** The instances of these nodes by state. */
-export function countsOf(members: number[], progress: NodeProgress[]): Counts {
-  const counts = Object.fromEntries([...URGENCY, "total"].map((key) => [key, 0])) as Counts;
+export function countsOf(members: number[], progress: NodeProgress[]): ShownCounts {
+  const counts = Object.fromEntries([...URGENCY, "total"].map((key) => [key, 0])) as ShownCounts;
   for (const position of members) {
-    const { state = "waiting", instances } = progress[position] ?? {};
+    const node = progress[position];
+    const instances = node?.instances && refine(node.instances, node);
     if (instances) for (const key of URGENCY) counts[key] += instances[key];
-    else counts[state] += 1;
+    else counts[stateOf(node)] += 1;
     counts.total += instances?.total ?? 1;
   }
   return counts;

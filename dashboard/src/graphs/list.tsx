@@ -9,7 +9,7 @@ import { usePoll } from "../api/poll";
 import type { Schemas } from "../api/types";
 import { Empty, Loaded } from "../components/feedback";
 import { Pager, StateFilter, Table } from "../components/layout";
-import { Badge, ProgressBar } from "../components/state";
+import { Badge, ProgressBar, refine } from "../components/state";
 import { count, duration, time } from "../format";
 import { link, linkWith, route } from "../router";
 
@@ -129,7 +129,12 @@ export function Search({ label }: { label: string }): JSX.Element {
 }
 
 function Row({ graph, archived }: { graph: Schemas["Graph"]; archived: boolean }): JSX.Element {
-  const { id, state, nodes } = graph;
+  const { id, state } = graph;
+  const nodes = refine(graph.nodes, { tolerated: state === "succeeded" });
+  const others = [
+    nodes.skipped > 0 && `${count(nodes.skipped)} not needed`,
+    nodes.tolerated > 0 && `${count(nodes.tolerated)} tolerated`,
+  ].filter(Boolean);
   return (
     <tr>
       <th scope="row">
@@ -142,8 +147,8 @@ function Row({ graph, archived }: { graph: Schemas["Graph"]; archived: boolean }
         <ProgressBar counts={nodes} />
       </td>
       <td class="number">
-        {state === "succeeded" && nodes.skipped > 0
-          ? `${count(nodes.succeeded)} (${count(nodes.skipped)} not needed)`
+        {state === "succeeded" && others.length > 0
+          ? `${count(nodes.succeeded)} (${others.join(", ")})`
           : `${count(nodes.succeeded)} of ${count(nodes.total)}`}
       </td>
       <td class="number">{time(graph.submitted_at)}</td>

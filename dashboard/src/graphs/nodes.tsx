@@ -3,17 +3,18 @@
 import type { JSX } from "preact";
 import { api, call } from "../api/client";
 import { usePoll } from "../api/poll";
+import type { Schemas } from "../api/types";
 import { Empty, Loaded } from "../components/feedback";
 import { Pager, StateFilter, Table } from "../components/layout";
-import { Badge, describe, STATES } from "../components/state";
+import { Badge, describe, refine, shownState, STATES } from "../components/state";
 import { gist, words } from "../format";
 import { nodeLink, route } from "../router";
 
 export function Nodes({ id, everyMs, revision }: { id: string; everyMs: number; revision: string }): JSX.Element {
-  const { after, state } = route.value.query;
-  const params = { path: { id }, query: { after, state: STATES.find((one) => one === state) } };
+  const { after, state, parent } = route.value.query;
+  const params = { path: { id }, query: { after, parent, state: STATES.find((one) => one === state) } };
   const page = usePoll(
-    [after, state].join(),
+    [after, state, parent].join(),
     () => call(api.GET("/v1/graphs/{id}/nodes", { params })),
     everyMs,
     revision,
@@ -32,20 +33,16 @@ export function Nodes({ id, everyMs, revision }: { id: string; everyMs: number; 
                       <a href={nodeLink(node.id)}>{node.id}</a>
                     </th>
                     <td>
-                      <Badge state={node.state} />
+                      <Badge state={shownState(node)} />
                     </td>
                     <td>{node.tool}</td>
                     <td class="number">{node.instances ? "" : node.attempts}</td>
-                    <td class="clipped">
-                      {node.instances
-                        ? describe(node.instances)
-                        : ((node.reason && gist(node.reason)) ?? (node.forager && `on ${node.forager}`))}
-                    </td>
+                    <td class="clipped">{details(node)}</td>
                   </tr>
                 ))}
               </Table>
             ) : (
-              <Empty>No instance is in the state {words(state ?? "")}.</Empty>
+              <Empty>{state ? `No instance is in the state ${words(state)}.` : "There are no nodes to list."}</Empty>
             )}
             <Pager next={next} />
           </>
@@ -53,4 +50,13 @@ export function Nodes({ id, everyMs, revision }: { id: string; everyMs: number; 
       </Loaded>
     </>
   );
+}
+
+function details({ instances, reason, forager, flow = {} }: Schemas["ListedNode"]): string {
+  const { approval, condition, description, optional, tolerated } = flow;
+  if (instances) return describe(refine(instances, { tolerated: tolerated ?? optional }));
+  if (reason) return gist(reason);
+  if (condition?.verdict === false) return `its condition is false: ${condition.expression}`;
+  if (approval?.answer) return `${approval.answer.approved ? "approved" : "rejected"} by ${approval.answer.by}`;
+  return forager ? `on ${forager}` : (approval?.prompt ?? description ?? "");
 }

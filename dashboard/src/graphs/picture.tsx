@@ -23,7 +23,16 @@ interface Placed {
   paths: string[];
 }
 
-export function Picture({ grouping, progress }: { grouping: Grouping; progress: NodeProgress[] }): JSX.Element {
+/** The labels leave out `prefix`, which all nodes of a sub-graph share. */
+export function Picture({
+  grouping,
+  progress,
+  prefix,
+}: {
+  grouping: Grouping;
+  prefix: string;
+  progress: NodeProgress[];
+}): JSX.Element {
   const frame = useRef<HTMLDivElement>(null);
   const [available, setAvailable] = useState(innerWidth);
   const across = useMemo(() => place(grouping, "LR"), [grouping]);
@@ -81,6 +90,7 @@ export function Picture({ grouping, progress }: { grouping: Grouping; progress: 
               number={number}
               centre={placed.centres[number] ?? { x: 0, y: 0 }}
               progress={progress}
+              prefix={prefix}
             />
           ))}
         </svg>
@@ -94,32 +104,34 @@ function Tile({
   number,
   centre,
   progress,
+  prefix,
 }: {
   box: Box;
   number: number;
   centre: Point;
+  prefix: string;
   progress: NodeProgress[];
 }): JSX.Element {
-  const { label, members } = box;
+  const { label, members, isParent } = box;
   const fitted = useMemo(() => fit(label), [label]);
   const counts = countsOf(members, progress);
   const state = URGENCY.find((one) => counts[one] > 0) ?? "waiting";
   const isGroup = members.length > 1;
   const { node, group } = route.value.query;
-  const isSelected = isGroup ? group === String(number) : node?.split("[")[0] === label;
-  const summary = `${label}${isGroup ? ` (${plural(members.length, "node")})` : ""}: ${describe(counts)}`;
+  const isSelected = isGroup ? group === String(number) : node?.split("[")[0] === prefix + label;
+  const summary = `${label}${isGroup ? ` (${plural(members.length, "node")})` : isParent ? " (sub-graph)" : ""}: ${describe(counts)}`;
   const barWidth = WIDTH - 2 * PADDING;
-  const widths = present(counts).map((one) => Math.max(counts[one] / counts.total, 0.02));
+  const widths = present(counts).map(([, instances]) => Math.max(instances / counts.total, 0.02));
   const unit = barWidth / widths.reduce((a, b) => a + b, 0);
   const detail =
-    counts.total === 1
+    counts.total === 1 || state === "skipped"
       ? words(state)
-      : ["bad", "warn"].includes(tone(state))
+      : ["bad", "warn", "mild"].includes(tone(state))
         ? `${count(counts[state])} of ${count(counts.total)} ${words(state)}`
         : `${count(counts.succeeded)} of ${count(counts.total)} done`;
   return (
     <a
-      href={isGroup ? linkWith({ group: String(number), node: undefined }) : nodeLink(label)}
+      href={isGroup ? linkWith({ group: String(number), node: undefined }) : nodeLink(prefix + label)}
       aria-current={isSelected || undefined}
     >
       <g
@@ -131,13 +143,14 @@ function Tile({
         <title>{summary}</title>
         {counts.total > 1 && <rect class="frame" x={4} y={4} width={WIDTH} height={HEIGHT} rx={6} />}
         <rect class="frame" width={WIDTH} height={HEIGHT} rx={6} />
+        {isParent && <rect class="inner" x={3} y={3} width={WIDTH - 6} height={HEIGHT - 6} rx={4} />}
         <text class="name" x={PADDING} y={19}>
           {fitted}
         </text>
         <text x={PADDING} y={35}>
           {detail}
         </text>
-        {present(counts).map((one, position) => (
+        {present(counts).map(([one], position) => (
           <rect
             key={one}
             data-state={one}

@@ -5,6 +5,7 @@ import { useState } from "preact/hooks";
 import { api, call } from "../api/client";
 import type { Schemas } from "../api/types";
 import { Action, field } from "../components/action";
+import { withJson } from "../components/json";
 
 type Verdict = Schemas["Verdict"];
 
@@ -27,17 +28,9 @@ export function Decide({
   const decide = async (form: FormData): Promise<string> => {
     if (!verdict) throw new Error("Choose what happened.");
     const body = { verdict, fence, why: field(form, "why"), by: "dashboard", assume_ended: form.has("ended") };
-    const result = field(form, "result");
-    try {
-      if (result) JSON.parse(result);
-    } catch (error) {
-      throw new Error(`The result is not valid JSON: ${(error as Error).message}`, { cause: error });
-    }
-    // The result is inserted as text, because parsing it would round large numbers.
-    const bodySerializer = (): string =>
-      JSON.stringify(body).replace(/}$/, () => (result ? `,"result":${result}}` : "}"));
+    const text = withJson(body, "result", field(form, "result"));
     const params = { path: { id: node.graph, node: node.id } };
-    await call(api.POST("/v1/graphs/{id}/nodes/{node}/decide", { params, body, bodySerializer }));
+    await call(api.POST("/v1/graphs/{id}/nodes/{node}/decide", { params, body, bodySerializer: () => text }));
     return `The decision about ${node.id} is recorded.`;
   };
   return (

@@ -7,9 +7,9 @@ import { usePoll } from "../api/poll";
 import type { Counts, InstanceState, Schemas } from "../api/types";
 import { field } from "../components/action";
 import { Empty, Loaded } from "../components/feedback";
-import { Badge, describe, present, ProgressBar } from "../components/state";
+import { Badge, describe, present, ProgressBar, refine, shownState, STATES } from "../components/state";
 import { count, words } from "../format";
-import { countsOf, URGENCY, type Box, type NodeProgress } from "../graphs/grouping";
+import { countsOf, stateOf, URGENCY, type Box, type NodeProgress } from "../graphs/grouping";
 import { nodeLink } from "../router";
 import { Panel } from "./panel";
 
@@ -27,7 +27,7 @@ export function GroupPanel({
   const [search, setSearch] = useState("");
   const counts = countsOf(box.members, progress);
   const members = box.members
-    .map((position) => ({ id: nodes[position]?.id ?? "", state: progress[position]?.state ?? "waiting" }))
+    .map((position) => ({ id: nodes[position]?.id ?? "", state: stateOf(progress[position]) }))
     .filter(({ id }) => id.toLowerCase().includes(search.toLowerCase()))
     .sort((a, b) => URGENCY.indexOf(a.state) - URGENCY.indexOf(b.state));
   return (
@@ -51,20 +51,25 @@ export function Instances({
   node,
   previous,
   counts,
+  flow,
 }: {
   graph: string;
   node: string;
   previous?: string;
   counts: Counts;
+  flow?: Schemas["NodeFlow"];
 }): JSX.Element {
   const [chosen, setChosen] = useState<InstanceState>();
-  const state = [chosen, ...URGENCY].find((one) => one && counts[one] > 0) ?? "waiting";
-  const params = { path: { id: graph }, query: { state, after: previous, limit: MAX_LISTED } };
-  const page = usePoll(`${state} ${previous ?? ""}`, () => call(api.GET("/v1/graphs/{id}/nodes", { params })), 2_000);
+  const byUrgency = STATES.toSorted((a, b) => URGENCY.indexOf(a) - URGENCY.indexOf(b));
+  const state = [chosen, ...byUrgency].find((one) => one && counts[one] > 0) ?? "waiting";
+  // Older queens refuse `parent`. A node with `flow` may be outside the picture, where `previous` is unknown.
+  const start = flow ? { parent: node } : { after: previous };
+  const params = { path: { id: graph }, query: { state, ...start, limit: MAX_LISTED } };
+  const page = usePoll(JSON.stringify(params.query), () => call(api.GET("/v1/graphs/{id}/nodes", { params })), 2_000);
   return (
     <>
       <h3>Instances</h3>
-      <ProgressBar counts={counts} />
+      <ProgressBar counts={refine(counts, { tolerated: flow?.tolerated ?? flow?.optional })} />
       <form
         class="actions"
         onSubmit={(event) => {
@@ -77,9 +82,9 @@ export function Instances({
           value={state}
           onChange={(event) => setChosen(event.currentTarget.value as InstanceState)}
         >
-          {present(counts).map((one) => (
+          {present(counts).map(([one, number]) => (
             <option key={one} value={one}>
-              {count(counts[one])} {words(one)}
+              {count(number)} {words(one)}
             </option>
           ))}
         </select>
@@ -95,7 +100,12 @@ export function Instances({
         <button>Open</button>
       </form>
       <Loaded from={page}>
-        {({ nodes }) => <Members members={nodes.filter((one) => one.node === node)} total={counts[state]} />}
+        {({ nodes }) => (
+          <Members
+            members={nodes.filter((one) => one.node === node).map((one) => ({ id: one.id, state: shownState(one) }))}
+            total={counts[state]}
+          />
+        )}
       </Loaded>
     </>
   );

@@ -1,7 +1,7 @@
 // The panel of one node or instance: explanation, attempts, log, arguments and result.
 
 import type { JSX } from "preact";
-import { useState } from "preact/hooks";
+import { useLayoutEffect, useState } from "preact/hooks";
 import { api, call } from "../api/client";
 import { status } from "../api/connection";
 import { usePoll } from "../api/poll";
@@ -9,10 +9,13 @@ import type { Schemas } from "../api/types";
 import { Loaded, Message } from "../components/feedback";
 import { Json, parseExact } from "../components/json";
 import { Facts, Table, Tags } from "../components/layout";
-import { Badge, tone } from "../components/state";
+import { Badge, shownState, tone } from "../components/state";
 import { count, duration, time, words } from "../format";
 import { Retry } from "../graphs/actions";
-import { nodeLink } from "../router";
+import { SubGraph } from "../graphs/sub-graph";
+import { linkWith, nodeLink, route } from "../router";
+import { Approval } from "./approval";
+import { Condition } from "./condition";
 import { Decide } from "./decide";
 import { Files } from "./files";
 import { Log } from "./log";
@@ -29,10 +32,12 @@ export function NodePanel({
   graph,
   name,
   nodes,
+  isBesidePicture,
 }: {
   graph: Graph;
   name: string;
   nodes: Schemas["StructureNode"][];
+  isBesidePicture: boolean;
 }): JSX.Element {
   const params = { path: { id: graph.id, node: name } };
   // Arguments can have megabytes, so a node that has ended is read rarely.
@@ -43,16 +48,30 @@ export function NodePanel({
     return node;
   };
   const polled = usePoll(name, load, isFinal ? 30_000 : 1_000, [graph.run, graph.state].join());
+  // The picture follows the node into or out of a sub-graph, so a link needs only the node's id.
+  const parent = polled.data?.flow?.parent ?? undefined;
+  const isElsewhere = isBesidePicture && polled.data !== undefined && parent !== route.value.query.parent;
+  useLayoutEffect(() => {
+    if (isElsewhere) location.replace(linkWith({ parent }));
+  }, [isElsewhere, parent]);
   return (
-    <Panel title={name} state={polled.data?.state}>
+    <Panel title={name} state={polled.data && shownState(polled.data)}>
       <Loaded from={polled}>
         {(node) => (
           <>
+            {node.flow?.parent && (
+              <p class="muted">
+                In the sub-graph of <a href={nodeLink(node.flow.parent)}>{node.flow.parent}</a>
+              </p>
+            )}
+            {node.flow?.description && <p class="prose">{node.flow.description}</p>}
+            {node.instances && <Flow graph={graph} node={node} />}
             {node.instances ? (
               <Instances
                 graph={graph.id}
                 node={node.node}
                 counts={node.instances}
+                flow={node.flow}
                 previous={nodes[nodes.findIndex(({ id }) => id === node.node) - 1]?.id}
               />
             ) : (
@@ -67,17 +86,9 @@ export function NodePanel({
                 <Json value={node.result} label="Result" />
               </>
             )}
-            <h3>Arguments</h3>
-            {node.args == null ? (
-              <p class="muted">None, or not resolved yet.</p>
-            ) : (
-              <Json value={node.args} label="Arguments" />
-            )}
-            {node.args != null && (node.instances || node.state === "waiting") && (
-              <p class="muted">A value that differs by instance, or is not known yet, is shown as null.</p>
-            )}
+            {!node.flow?.approval && <Arguments node={node} />}
             <Definition node={node} />
-            {graph.finished_at != null && !graph.archived && node.state === "succeeded" && (
+            {graph.finished_at != null && !graph.archived && (node.state === "succeeded" || node.flow?.tolerated) && (
               <Retry key={graph.run} graph={graph} from={node.node} />
             )}
           </>
@@ -89,7 +100,7 @@ export function NodePanel({
 
 function Instance({ graph, node, everyMs }: { graph: Graph; node: Node; everyMs: number }): JSX.Element {
   const params = { path: { id: graph.id, node: node.id } };
-  const revision = [node.state, node.attempts].join();
+  const revision = [shownState(node), node.attempts].join();
   const explanation = usePoll(
     node.id,
     () => call(api.GET("/v1/graphs/{id}/nodes/{node}/explain", { params })),
@@ -109,13 +120,18 @@ function Instance({ graph, node, everyMs }: { graph: Graph; node: Node; everyMs:
   const older = page.data?.older?.reduce((sum, one) => sum + one.count, 0) ?? 0;
   return (
     <>
-      {status.value === "live" && <Loaded from={explanation}>{(data) => <Explanation of={data} />}</Loaded>}
-      {graph.finished_at != null && !graph.archived && node.state !== "succeeded" && (
-        <Retry key={graph.run} graph={graph} />
+      {status.value === "live" && !node.flow?.approval?.pending && (
+        <Loaded from={explanation}>{(data) => <Explanation of={data} flow={node.flow} />}</Loaded>
       )}
+      {graph.finished_at != null &&
+        !graph.archived &&
+        graph.state !== "succeeded" &&
+        node.state !== "succeeded" &&
+        !node.flow?.tolerated && <Retry key={graph.run} graph={graph} />}
       {node.state === "needs_decision" && last && last.state !== "open" && (
         <Decide key={last.fence} node={node} attempt={last} isStopped={!["running", "paused"].includes(graph.state)} />
       )}
+      <Flow graph={graph} node={node} />
       {shown && (
         <>
           <h3>Attempts</h3>
@@ -166,13 +182,31 @@ function Instance({ graph, node, everyMs }: { graph: Graph; node: Node; everyMs:
   );
 }
 
+function Flow({ graph, node }: { graph: Graph; node: Node }): JSX.Element {
+  const { approval, sub_graph, condition } = node.flow ?? {};
+  return (
+    <>
+      {approval && <Approval graph={graph} node={node} approval={approval} />}
+      {sub_graph && <SubGraph node={node} of={sub_graph} />}
+      {condition && <Condition of={condition} />}
+    </>
+  );
+}
+
 function Explanation({
   of: { state, explanation, change, foragers = [] },
+  flow,
 }: {
   of: Schemas["ExplanationView"];
+  flow?: Schemas["NodeFlow"];
 }): JSX.Element {
   return (
-    <div class={`callout explanation ${tone(state)}`} role="group" aria-label="Explanation" tabIndex={0}>
+    <div
+      class={`callout explanation ${tone(shownState({ state, flow }))}`}
+      role="group"
+      aria-label="Explanation"
+      tabIndex={0}
+    >
       <p>
         <Message text={explanation} />
       </p>
@@ -186,20 +220,43 @@ function Explanation({
   );
 }
 
+function Arguments({ node }: { node: Node }): JSX.Element {
+  return (
+    <>
+      <h3>Arguments</h3>
+      {node.args == null ? (
+        <p class="muted">None, or not resolved yet.</p>
+      ) : (
+        <Json value={node.args} label="Arguments" />
+      )}
+      {node.args != null && (node.instances || node.state === "waiting") && (
+        <p class="muted">A value that differs by instance, or is not known yet, is shown as null.</p>
+      )}
+    </>
+  );
+}
+
 function Definition({ node }: { node: Node }): JSX.Element {
   const needs = node.needs?.slice(0, MAX_NEEDS) ?? [];
   const more = (node.needs_count ?? 0) - needs.length;
   const requires = Object.entries(node.requires ?? {}).map((pair) => pair.join("="));
+  const { approval, sub_graph, when, optional } = node.flow ?? {};
   return (
     <>
       <h3>Definition</h3>
       <Facts
         of={{
           Tool: node.tool,
-          "Cost class": node.class,
-          Effects: node.effects,
-          Timeout: node.timeout,
-          Retries: String(node.retries),
+          ...(!approval &&
+            !sub_graph && {
+              "Cost class": node.class,
+              Effects: node.effects,
+              Timeout: node.timeout,
+              Retries: String(node.retries),
+            }),
+          When: when,
+          Optional: optional && "yes",
+          "May answer": approval?.tokens && <Tags of={approval.tokens} />,
           Deadline: node.deadline && time(node.deadline),
           "Not before": node.not_before && time(node.not_before),
           "Pinned to": node.pin,

@@ -1,0 +1,104 @@
+// The card above a graph: its progress and what needs attention.
+
+import type { JSX } from "preact";
+import type { Schemas } from "../api/types";
+import { Bundle } from "../components/download";
+import { isFailure, present, ProgressBar, refine } from "../components/state";
+import { count, plural, time, words } from "../format";
+import { link, linkWith, nodeLink } from "../router";
+import { Elapsed } from "./list";
+import { Trouble } from "./trouble";
+
+export function Summary({ graph }: { graph: Schemas["GraphReport"] }): JSX.Element {
+  const { nodes, troubles = [], run = 1, submitted_by, max_parallel, masked_results } = graph;
+  const {
+    children,
+    tolerated = 0,
+    tolerated_failures = [],
+    failed_parents = 0,
+    approvals = 0,
+    pending_approvals = [],
+  } = graph.flow ?? {};
+  const toleratesAll = tolerated > 0 && nodes.failed + nodes.expired === tolerated + failed_parents;
+  return (
+    <section class="card" aria-label="Summary">
+      <ProgressBar counts={refine(nodes, { tolerated: toleratesAll, approvals })} />
+      <p class="legend">
+        {present(refine(nodes, { approvals })).map(([state, number]) => {
+          const isTolerated = toleratesAll && isFailure(state);
+          const list =
+            state === "needs_approval"
+              ? link(["pending"], { graph: graph.id })
+              : linkWith({ view: "nodes", state, after: undefined, group: undefined, parent: undefined });
+          return (
+            <a key={state} href={list}>
+              <i data-state={isTolerated ? "tolerated" : state} /> {count(number)} {words(state)}
+              {isTolerated && " (tolerated)"}
+            </a>
+          );
+        })}
+        <span class="muted">
+          Submitted {time(graph.submitted_at)}
+          {submitted_by && ` by ${submitted_by}`} · <Elapsed graph={graph} />
+          {run > 1 && ` · run ${run}`}
+          {children != null && ` · ${plural(children, "sub-graph")}`}
+          {max_parallel != null && ` · at most ${count(max_parallel)} in parallel`}
+          {graph.bundle && (
+            <>
+              {" · bundle "}
+              <Bundle digest={graph.bundle} />
+            </>
+          )}
+        </span>
+      </p>
+      <Cleanup graph={graph} />
+      {troubles.map((trouble) => (
+        <Trouble key={trouble.id} of={trouble} />
+      ))}
+      {pending_approvals.map(({ id, prompt }) => (
+        <p key={id} class="callout clipped warn">
+          <a href={nodeLink(id)}>{id}</a> needs approval: {prompt}
+        </p>
+      ))}
+      {tolerated_failures.map((trouble) => (
+        <Trouble key={trouble.id} of={trouble} isTolerated />
+      ))}
+      {tolerated > tolerated_failures.length && (
+        <p class="muted">In total, {count(tolerated)} failures are tolerated.</p>
+      )}
+      {masked_results && <Masked of={masked_results} />}
+    </section>
+  );
+}
+
+function Cleanup({ graph: { state, flow = {} } }: { graph: Schemas["GraphReport"] }): JSX.Element | null {
+  const left = plural(flow.cleanup_left ?? 0, "instance");
+  if (flow.cleaning_up) {
+    return (
+      <p class="callout warn">
+        The graph was cancelled and is cleaning up: {left} with <code>when: always</code> left.
+      </p>
+    );
+  }
+  if (state !== "cancelled" || !flow.cleanup_left) return null;
+  return (
+    <p class="callout warn">
+      The cancellation left out {left} with <code>when: always</code>.
+    </p>
+  );
+}
+
+function Masked({ of: { count: total, first } }: { of: Schemas["MaskedResults"] }): JSX.Element {
+  return (
+    <p class="callout warn">
+      Masking changed the {total === 1 ? "result" : "results"} of{" "}
+      {first.map((id, position) => [
+        position > 0 && ", ",
+        <a key={id} href={nodeLink(id)}>
+          {id}
+        </a>,
+      ])}
+      {total > first.length && ` and ${count(total - first.length)} more`}: a secret was replaced by ***.
+    </p>
+  );
+}

@@ -69,6 +69,11 @@ mod s40_committed_files;
 mod s41_needed_objects;
 mod s42_transfers;
 mod s43_repairs;
+mod s44_if;
+mod s45_sub_graphs;
+mod s46_optional;
+mod s47_approvals;
+mod s48_cleanup;
 #[cfg(test)]
 mod sample;
 
@@ -153,6 +158,11 @@ const CHECKERS: &[Checker] = &[
     s41_needed_objects::check,
     s42_transfers::check,
     s43_repairs::check,
+    s44_if::check,
+    s45_sub_graphs::check,
+    s46_optional::check,
+    s47_approvals::check,
+    s48_cleanup::check,
     l1_leader::check,
     l2_progress::check,
     l3_no_forager::check,

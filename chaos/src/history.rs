@@ -9,6 +9,7 @@ mod coverage;
 mod event_log;
 mod evidence;
 mod files;
+mod flow;
 mod graph;
 mod ledger;
 mod record;
@@ -25,6 +26,7 @@ pub(crate) use consensus::{
 pub(crate) use event_log::Event;
 pub(crate) use evidence::{Evidence, Op, Outcome, Success};
 pub(crate) use files::{FileSet, ObjectEvent};
+pub(crate) use flow::{Action, Condition, GraphFlow, RESULT_NODE, StepFlow, is_within, name_in, path_of};
 pub(crate) use graph::{GraphSpec, NodeSpec, Tool};
 pub(crate) use ledger::{Invocation, Line, LineKind};
 pub(crate) use record::{

@@ -22,6 +22,7 @@ mod drills;
 mod engine;
 mod features;
 mod files;
+mod flows;
 mod hang;
 mod harness;
 mod ledger;
@@ -172,6 +173,15 @@ pub(crate) fn history_with_files() -> Evidence {
     use features::{Feature, Features};
     let plan = Plan::with_features(1, Features::default().with([Feature::Files, Feature::Schedules]));
     run::run(&plan.only(&[])).expect("it runs").evidence
+}
+
+/// The history of a run with conditions, sub-graphs and approvals, and without faults.
+#[cfg(test)]
+pub(crate) fn history_with_flows(seed: u64) -> Evidence {
+    use features::{Feature, Features};
+    run::run(&Plan::with_features(seed, Features::default().with([Feature::Flows])).only(&[]))
+        .expect("it runs")
+        .evidence
 }
 
 /// Runs a series of seeds and prints its coverage. Stops at the first violation unless `keep_going` is set.

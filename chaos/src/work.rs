@@ -1,6 +1,7 @@
 //! The workload that real and simulated runs share: graphs, programs and operators.
 
 pub(crate) mod files;
+mod flows;
 mod graphs;
 pub(crate) mod limits;
 mod operator_context;
@@ -11,11 +12,12 @@ mod submitted;
 mod workflow_operator;
 mod workflows;
 
+pub(crate) use flows::FlowSetup;
 pub(crate) use graphs::{Timing, graph};
 pub(crate) use operator_context::OperatorContext;
 pub(crate) use programs::{FILE_PROGRAMS, GRACE_MS, LIMITED_PROGRAMS, PROGRAMS, Program};
 pub(crate) use request::request;
 pub(crate) use schedule_operator::ScheduleOperator;
 pub(crate) use submitted::{RequestOutcome, Submitted, verdict};
-pub(crate) use workflow_operator::WorkflowOperator;
+pub(crate) use workflow_operator::{WorkflowOperator, answer};
 pub(crate) use workflows::workflow;

@@ -6,6 +6,7 @@
 )]
 
 mod files;
+mod flows;
 mod inside;
 mod limits;
 mod outside;

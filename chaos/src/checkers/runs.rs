@@ -1,32 +1,56 @@
 //! The finished runs of workflows, each with the ledger lines of its attempts.
+//!
+//! The child of a sub-graph node counts as a run of its own, so every check applies at every depth.
+
+mod expected;
 
 use serde_json::Value;
 
 use super::Violation;
-use crate::history::{Evidence, Items, Line, LineKind, RunEnd, Step, Workflow};
+use crate::history::{
+    Evidence, InstanceEnd, Items, Line, LineKind, Outcome, RunEnd, Step, Workflow, WorkflowHistory, is_within, name_in,
+    path_of,
+};
+pub(super) use expected::Cancel;
 
 pub(super) struct Run<'a> {
+    pub(super) history: &'a WorkflowHistory,
+    /// The workflow, or one of its children.
     pub(super) spec: &'a Workflow,
+    pub(super) parent: Option<Parent<'a>>,
+    pub(super) cancel: Option<Cancel>,
     /// The run's number as the operator counted it, from 1.
     pub(super) number: u32,
     pub(super) from: Option<&'a str>,
     pub(super) previous: Option<&'a RunEnd>,
     pub(super) end: &'a RunEnd,
     /// The ledger lines of this run and earlier runs, in ledger order.
-    pub(super) lines: Vec<&'a Line>,
+    pub(super) lines: &'a [&'a Line],
+}
+
+/// The instance that started a child.
+#[derive(Clone, Copy)]
+pub(super) struct Parent<'a> {
+    pub(super) run: &'a Run<'a>,
+    pub(super) step: &'a Step,
+    pub(super) instance: &'a InstanceEnd,
 }
 
 /// Applies a check to every finished run.
-pub(super) fn check_each<'a>(
-    evidence: &'a Evidence,
+pub(super) fn check_each(
+    evidence: &Evidence,
     property: &'static str,
-    check: impl Fn(&Run<'a>) -> anyhow::Result<()>,
+    check: impl Fn(&Run<'_>) -> anyhow::Result<()>,
 ) -> Result<(), Violation> {
     for (id, workflow) in &evidence.workflows {
         let mut previous = None;
         for ((number, run), end) in (1..).zip(&workflow.runs).zip(workflow.ends()) {
-            let lines = evidence.ledger.iter().filter(|line| line.graph == *id && line.fence <= end.index).collect();
-            check(&Run { spec: &workflow.spec, number, from: run.from.as_deref(), previous, end, lines })
+            let lines: &Vec<_> =
+                &evidence.ledger.iter().filter(|line| line.graph == *id && line.fence <= end.index).collect();
+            let cancel = (end.state == "cancelled").then(|| cancel(evidence, id, previous, end));
+            let (spec, from) = (&workflow.spec, run.from.as_deref());
+            Run { history: workflow, spec, parent: None, cancel, number, from, previous, end, lines }
+                .visit(&check)
                 .map_err(|error| Violation::new(property, format!("run {number} of {id}: {error}")))?;
             previous = Some(end);
         }
@@ -34,7 +58,49 @@ pub(super) fn check_each<'a>(
     Ok(())
 }
 
+/// How a cancelled run was cancelled. A request with an unknown outcome may have hit any run.
+fn cancel(evidence: &Evidence, graph: &str, previous: Option<&RunEnd>, end: &RunEnd) -> Cancel {
+    let mut plain = evidence.ops.iter().filter(|op| evidence.cancellation(&op.call) == Some((graph, false)));
+    let may_have_stopped = plain.any(|op| match op.returned {
+        Some((_, Outcome::Ok { index, .. })) => previous.is_none_or(|it| it.index < index) && index <= end.index,
+        Some((_, Outcome::Fail { .. })) => false,
+        Some((_, Outcome::Unknown)) | None => true,
+    });
+    if may_have_stopped { Cancel::MaybeWithout } else { Cancel::WithCleanup }
+}
+
 impl<'a> Run<'a> {
+    fn visit(&self, check: &impl Fn(&Run<'_>) -> anyhow::Result<()>) -> anyhow::Result<()> {
+        check(self)?;
+        for (step, instance) in self.instances() {
+            let Some(child) = self.history.children.iter().find(|child| child.parent == instance.id) else { continue };
+            if self.end.has_child(instance) && !self.has_kept_child(step, instance) {
+                Run { spec: &child.spec, parent: Some(Parent { run: self, step, instance }), ..*self }.visit(check)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Whether a child is unchanged since an earlier run, in which it was checked.
+    fn has_kept_child(&self, step: &Step, parent: &InstanceEnd) -> bool {
+        let prefix = name_in(&parent.id, "");
+        let content = |end: &'a RunEnd| {
+            let own = end.instances.iter().filter(|one| one.id == parent.id || one.id.starts_with(&prefix));
+            own.map(|one| (one, end.results.get(&one.id))).collect::<Vec<_>>()
+        };
+        step.is_done(parent) && !self.has_started(step, parent) && self.previous.map(content) == Some(content(self.end))
+    }
+
+    /// The instances with their nodes, without those of children.
+    pub(super) fn instances(&self) -> impl Iterator<Item = (&'a Step, &'a InstanceEnd)> {
+        self.end.instances.iter().filter_map(|one| Some((self.spec.step(&one.node)?, one)))
+    }
+
+    /// Whether a program of an instance or its child started in this run.
+    pub(super) fn has_started(&self, step: &Step, instance: &InstanceEnd) -> bool {
+        self.starts(&step.id).any(|line| step.index_around(&line.node, line.index) == instance.index.or(Some(0)))
+    }
+
     /// The list of a `for_each` node, if it is known at the end of this run.
     pub(super) fn items(&self, step: &'a Step) -> Option<&'a Vec<Value>> {
         match step.for_each.as_ref()? {
@@ -48,24 +114,33 @@ impl<'a> Run<'a> {
         self.previous.is_none_or(|previous| previous.index < fence)
     }
 
-    /// The starts of a node in this run.
+    /// The starts of a node and its children in this run.
     pub(super) fn starts(&self, node: &str) -> impl Iterator<Item = &Line> {
         let starts = self.lines.iter().copied().filter(|line| line.event == LineKind::Start && self.has(line.fence));
-        starts.filter(move |line| line.node == node)
+        starts.filter(move |line| is_within(&line.node, node))
     }
 
     /// The instance index and arguments of a node's attempts: those that started in this run, and those that produced a
-    /// current result, possibly in an earlier run.
-    pub(super) fn arguments(&self, node: &str) -> impl Iterator<Item = (u32, &Value)> {
-        let started = self.starts(node).filter_map(|line| Some((line.index, &line.invocation.as_ref()?.args)));
-        let kept = self.end.instances_of(node).filter_map(|instance| {
-            Some((instance.index.unwrap_or(0), self.end.results.get(&instance.id)?.get("args")?))
-        });
-        started.chain(kept)
+    /// current result, possibly in an earlier run. The arguments of a sub-graph are those that its programs were given.
+    pub(super) fn arguments(&self, step: &Step) -> impl Iterator<Item = (u32, &Value)> {
+        let started = self.starts(&step.id).filter_map(|it| Some((&it.node, it.index, &it.invocation.as_ref()?.args)));
+        let kept = self
+            .results(&step.id)
+            .filter_map(|(one, result)| Some((&one.node, one.index.unwrap_or(0), result.get("args")?)));
+        started.chain(kept).filter_map(|(node, index, args)| {
+            let levels = path_of(&step.id).len()..path_of(node).len();
+            Some((step.index_around(node, index)?, levels.fold(args, |args, _| &args["given"])))
+        })
     }
 
-    /// The fences of the attempts that produced a node's results.
+    /// The fences of the attempts that produced the results of a node and its children.
     pub(super) fn result_fences(&self, node: &str) -> impl Iterator<Item = u64> {
-        self.end.instances_of(node).filter_map(|instance| self.end.results.get(&instance.id)?["fence"].as_u64())
+        self.results(node).filter_map(|(_, result)| result["fence"].as_u64())
+    }
+
+    fn results(&self, node: &str) -> impl Iterator<Item = (&InstanceEnd, &Value)> {
+        let within = self.end.instances.iter().filter(|one| is_within(&one.node, node));
+        let programs = within.filter(|one| self.history.step(&one.node).is_some_and(Step::is_program));
+        programs.filter_map(|one| Some((one, self.end.results.get(&one.id)?)))
     }
 }

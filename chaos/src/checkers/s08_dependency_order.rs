@@ -51,16 +51,20 @@ fn check_ancestor_order(evidence: &Evidence) -> Result<(), Violation> {
     Ok(())
 }
 
-/// The direct dependencies that must succeed before a node of a graph or a workflow can start.
+/// The direct dependencies that must succeed before a node of a graph or a workflow can start. In a child,
+/// they include those of the nodes around it.
 fn prerequisites<'a>(evidence: &'a Evidence, graph: &str, node: &str) -> Vec<&'a str> {
-    let Some(workflow) = evidence.workflows.get(graph).map(|workflow| &workflow.spec) else {
+    let Some(workflow) = evidence.workflows.get(graph) else {
         let needed = dependencies(evidence, graph, node).into_iter().filter(|it| !may_expire(evidence, graph, it));
         return needed.map(|before| before.id.as_str()).collect();
     };
-    let after = workflow.step(node).filter(|step| step.when == When::Success).into_iter().flat_map(|step| &step.after);
-    let after = after.filter_map(|before| workflow.step(before));
-    let needed = after.filter(|before| before.deadline_ms.is_none() || workflow.on_deadline != OnDeadline::Continue);
-    needed.map(|before| before.id.as_str()).collect()
+    let after = workflow.around(node).filter(|step| step.when == When::Success).flat_map(|step| &step.after);
+    let continues =
+        |node| workflow.graphs().any(|it| it.on_deadline == OnDeadline::Continue && it.step(node).is_some());
+    after
+        .map(String::as_str)
+        .filter(|before| !continues(before) || workflow.deadlines(before).next().is_none())
+        .collect()
 }
 
 /// A node's direct dependencies. Empty if the graph is a workflow or is unknown; S11 reports unknown graphs.

@@ -30,7 +30,7 @@ pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
 
 fn is_known(evidence: &Evidence, line: &Line) -> bool {
     if let Some(step) = evidence.step(&line.graph, &line.node) {
-        return line.index == 0 || step.for_each.is_some(); // S30 checks the indexes of items
+        return step.is_program() && (line.index == 0 || step.for_each.is_some()); // S30 checks the indexes of items
     }
     let node = evidence.graphs.get(&line.graph).and_then(|graph| graph.node(&line.node));
     node.is_some_and(|node| node.tool.writes_ledger() && line.index < node.instances())

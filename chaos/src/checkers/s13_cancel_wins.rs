@@ -3,16 +3,22 @@
 use std::collections::BTreeMap;
 
 use super::Violation;
-use crate::history::{Call, Evidence, LineKind};
+use crate::history::{Evidence, LineKind};
 
 const PROPERTY: &str = "S13 cancel wins";
 
+pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
+    check_assignments(evidence, false).map_err(|what| Violation::new(PROPERTY, what))
+}
+
+/// Checks the cancellations with `cleanup`, which spare only the clean-up nodes, or those without.
+///
 /// Compares each assignment's log index (its fence) with the index in the response to the cancellation. The response's
 /// index is never below that of the cancellation's own log entry.
-pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
+pub(super) fn check_assignments(evidence: &Evidence, cleanup: bool) -> Result<(), String> {
     let mut cancelled: BTreeMap<(&str, usize), u64> = BTreeMap::new();
     for success in evidence.succeeded() {
-        if let Call::Cancel { graph } = &success.op.call {
+        if let Some((graph, _)) = evidence.cancellation(&success.op.call).filter(|(_, with)| *with == cleanup) {
             let index = cancelled.entry((graph, evidence.run_at(graph, success.index))).or_insert(success.index);
             *index = success.index.min(*index);
         }
@@ -24,11 +30,12 @@ pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
     for (graph, node, index) in started.chain(assigned) {
         if let Some(cancelled) =
             cancelled.get(&(graph, evidence.run_at(graph, index))).filter(|cancelled| **cancelled < index)
+            && !(cleanup && evidence.workflows.get(graph).is_some_and(|workflow| workflow.is_cleanup(node)))
         {
             let what = format!(
                 "{graph}/{node} was assigned at index {index}; its cancellation was acknowledged at {cancelled}"
             );
-            return Err(Violation::new(PROPERTY, what));
+            return Err(what);
         }
     }
     Ok(())

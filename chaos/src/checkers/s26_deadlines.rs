@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::Violation;
-use crate::history::{AttemptStep, Evidence, FaultKind, LineKind, NodeSpec, What};
+use crate::history::{AttemptStep, Evidence, FaultKind, LineKind, NodeSpec, What, When, is_within};
 
 const PROPERTY: &str = "S26 deadlines";
 
@@ -111,23 +111,37 @@ fn nothing_starts_early(evidence: &Evidence) -> Result<(), Violation> {
 }
 
 /// Checks relative deadlines. The exact time from which such a deadline counts is unknown, but lies between the first
-/// request for the run and the run's first attempt.
+/// request for the run and the run's first attempt in the node's graph or child.
 fn relative_deadlines_hold(evidence: &Evidence) -> Result<(), Violation> {
     // A relative deadline involves two clock readings, perhaps by different leaders, so double the error.
     let error_ms = 2 * (evidence.clock_error_ms() + MEASURING_ERROR_MS);
     for (id, workflow) in &evidence.workflows {
+        let steps = || workflow.graphs().flat_map(|graph| &graph.steps);
+        let starts = evidence.ledger.iter().filter(|line| line.event == LineKind::Start && line.graph == *id);
+        let starts: Vec<_> = starts.collect();
         for ((position, run), step) in
-            workflow.runs.iter().enumerate().flat_map(|run| workflow.spec.steps.iter().map(move |step| (run, step)))
+            workflow.runs.iter().enumerate().flat_map(|run| steps().map(move |step| (run, step)))
         {
             let Some((seen_at_us, end)) = &run.end else { continue };
             let elapsed_ms = (seen_at_us - run.requested_at_us) / 1_000;
-            let is_early = end.instances_of(&step.id).any(|instance| instance.state == "expired")
-                && step.deadline_ms.is_none_or(|deadline| elapsed_ms + error_ms < deadline);
-            let starts = evidence.ledger.iter().filter(|line| line.event == LineKind::Start && line.graph == *id);
+            // A retry keeps an expiry that was tolerated.
+            let is_kept = |instance| {
+                workflow.around(&step.id).any(|it| it.flow.optional)
+                    && workflow.ends().take(position).last().is_some_and(|it| it.instances.contains(instance))
+            };
+            let is_early = end.instances_of(&step.id).any(|instance| instance.state == "expired" && !is_kept(instance))
+                && workflow.deadlines(&step.id).all(|deadline| elapsed_ms + error_ms < deadline);
+            let child = step.id.rfind('.').map_or("", |dot| &step.id[..=dot]);
+            let is_bound = |node: &str| {
+                node == step.id
+                    || (is_within(node, &step.id)
+                        && workflow.step(node).is_some_and(|it| matches!(it.when, When::Success | When::NoneFailed)))
+            };
+            let starts = starts.iter().filter(|line| line.node.starts_with(child));
             let mut starts = starts.filter(|line| workflow.run_at(line.fence) == position).peekable();
             let due = starts.peek().zip(step.deadline_ms).map(|(first, deadline)| first.at + deadline);
             let is_late = due.is_some_and(|due| {
-                starts.any(|line| line.node == step.id && line.at > due + error_ms + START_SLACK_MS)
+                starts.any(|line| is_bound(&line.node) && line.at > due + error_ms + START_SLACK_MS)
             });
             if is_early || is_late {
                 let how = if is_early { "expired before" } else { "started after" };

@@ -5,17 +5,20 @@ use serde_json::{Value, json};
 
 use super::Violation;
 use super::runs::{Run, check_each};
-use crate::history::{Evidence, Step};
+use crate::history::{Evidence, InstanceEnd, Step};
 
 pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
     check_each(evidence, "S30 items", |run| {
-        run.spec.steps.iter().try_for_each(|step| check_items(run, step).and_then(|()| check_input(run, step)))
+        run.spec
+            .steps
+            .iter()
+            .try_for_each(|step| check_items(run, step).and_then(|()| check_input(evidence, run, step)))
     })
 }
 
 fn check_items(run: &Run<'_>, step: &Step) -> anyhow::Result<()> {
     let (id, items) = (&step.id, run.items(step));
-    for (index, args) in run.arguments(id).filter(|_| step.for_each.is_some()) {
+    for (index, args) in run.arguments(step).filter(|_| step.for_each.is_some()) {
         let item = items.and_then(|items| items.get(index as usize));
         ensure!(item == Some(&args["item"]), "{id}[{index}] got {args}, but its item is {item:?}");
     }
@@ -29,23 +32,28 @@ fn check_items(run: &Run<'_>, step: &Step) -> anyhow::Result<()> {
 
 /// Checks that a node receives the current result of its input node. A conditional node receives null if that result is
 /// missing.
-fn check_input(run: &Run<'_>, step: &Step) -> anyhow::Result<()> {
+fn check_input(evidence: &Evidence, run: &Run<'_>, step: &Step) -> anyhow::Result<()> {
     let Some(input) = step.input.as_ref().and_then(|input| run.spec.step(input)) else { return Ok(()) };
     let result = result(run, input);
-    for (_, args) in run.arguments(&step.id) {
+    // A restored cluster accepts the report of an irrevocable attempt that it lost, and may compute its input again.
+    let is_reported = |args: &Value| {
+        let mut lost = evidence.lost.iter().filter(|line| line.graph == run.spec.id && line.node == step.id);
+        step.tool.is_irrevocable() && lost.any(|line| line.invocation.as_ref().is_some_and(|it| it.args == *args))
+    };
+    for (_, args) in run.arguments(step).filter(|(_, args)| !is_reported(args)) {
         ensure!(args["input"] == result, "{} got {args}, but the result of {} is {result}", step.id, input.id);
     }
     Ok(())
 }
 
-/// The result of a whole node, assembled from the results of its instances.
+/// The result of a whole node, assembled from the results of its instances. One that did not succeed gives null.
 fn result(run: &Run<'_>, step: &Step) -> Value {
     let results = &run.end.results;
     match results.get(&step.id) {
-        None if step.for_each.is_some() => {
-            json!(
-                (0..results.len()).map_while(|index| results.get(&format!("{}[{index}]", step.id))).collect::<Vec<_>>()
-            )
+        None if run.end.instances_of(&step.id).any(|one| one.index.is_some()) => {
+            let of =
+                |one: &InstanceEnd| results.get(&one.id).cloned().or((one.state != "succeeded").then_some(Value::Null));
+            run.end.instances_of(&step.id).map_while(of).collect()
         }
         whole => json!(whole),
     }

@@ -4,24 +4,40 @@ use anyhow::ensure;
 
 use super::Violation;
 use super::runs::{Run, check_each};
-use crate::history::{Evidence, Line, LineKind, Step, Tool, When};
+use crate::history::{Evidence, InstanceEnd, Line, LineKind, RunEnd, Step, Tool, When, is_within, name_in};
 
 pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
     check_each(evidence, "S31 conditions", |run| {
         run.spec.steps.iter().try_for_each(|step| match step.when {
             When::Success => check_dependencies(run, step),
-            When::Failure | When::Always => check_order(evidence, run, step).and_then(|()| check_trigger(run, step)),
+            When::Failure | When::Always | When::NoneFailed => {
+                check_order(evidence, run, step).and_then(|()| check_trigger(run, step))
+            }
         })
     })
 }
 
 fn check_dependencies(run: &Run<'_>, step: &Step) -> anyhow::Result<()> {
     let continues = run.spec.on_deadline == antfarm_model::OnDeadline::Continue;
-    for (Line { node, fence, .. }, before) in
-        run.starts(&step.id).flat_map(|start| step.after.iter().map(move |before| (start, before)))
+    // A retry continues a child that has started, even while it repeats a dependency that had expired.
+    let is_resumed = |start: &Line, before: &Step| {
+        let has_begun = |end: &RunEnd| {
+            let mut parents = end.instances_of(&step.id).filter(|one| end.has_child(one));
+            parents.any(|one| start.node.starts_with(&name_in(&one.id, ""))) && !end.has_succeeded(&before.id)
+        };
+        continues && !run.is_requested(step) && run.previous.is_some_and(has_begun)
+    };
+    for (start @ Line { node, fence, .. }, before) in
+        run.starts(&step.id).flat_map(|start| run.dependencies(step).map(move |before| (start, before)))
     {
-        let is_settled = |state: &str| state == "succeeded" || (continues && state == "expired");
-        let settled = run.end.instances_of(before).all(|instance| is_settled(&instance.state));
+        if is_resumed(start, before) {
+            continue;
+        }
+        let is_settled = |one: &InstanceEnd| {
+            run.releases(before, one) || (continues && !before.is_approval() && one.state == "expired")
+        };
+        let before = &before.id;
+        let settled = run.end.instances_of(before).all(is_settled);
         let in_time = run.result_fences(before).all(|other| other < *fence);
         ensure!(settled && in_time, "{node} (fence {fence}) started before {before} had succeeded");
     }
@@ -30,9 +46,11 @@ fn check_dependencies(run: &Run<'_>, step: &Step) -> anyhow::Result<()> {
 
 fn check_order(evidence: &Evidence, run: &Run<'_>, step: &Step) -> anyhow::Result<()> {
     let (id, ancestors) = (&step.id, run.spec.ancestors(step));
-    let is_before = |line: &&&Line| ancestors.contains(line.node.as_str());
-    let since_start =
-        run.lines.iter().skip_while(|line| !(line.node == *id && line.event == LineKind::Start && run.has(line.fence)));
+    let is_before = |line: &&&Line| ancestors.iter().any(|before| is_within(&line.node, before));
+    let since_start = run
+        .lines
+        .iter()
+        .skip_while(|line| !(is_within(&line.node, id) && line.event == LineKind::Start && run.has(line.fence)));
     for line in since_start.filter(is_before) {
         // A lost attempt of a pure tool is closed, although it may still run.
         let may_overlap = evidence.tool(&line.graph, &line.node).is_some_and(Tool::may_overlap);
@@ -58,16 +76,26 @@ fn is_decided(evidence: &Evidence, line: &Line) -> bool {
 }
 
 /// Checks that a conditional node runs if and only if its condition holds. A workflow has only one `when: failure`
-/// node, so any ancestor without a result has failed, expired or been stopped.
+/// node, so any ancestor without a result has failed, expired, been stopped or been skipped by an `if`.
 fn check_trigger(run: &Run<'_>, step: &Step) -> anyhow::Result<()> {
     let (id, end) = (&step.id, run.end);
-    let is_due = step.when == When::Always || !run.spec.ancestors(step).into_iter().all(|node| end.has_succeeded(node));
-    ensure!(is_due || run.starts(id).next().is_none(), "{id} ran, but nothing before it failed");
-    for instance in end.instances_of(id).filter(|_| end.state != "cancelled") {
-        let expected: &[&str] = if is_due { &["succeeded", "failed"] } else { &["skipped"] };
-        ensure!(expected.contains(&instance.state.as_str()), "{id} is {}, not one of {expected:?}", instance.state);
+    let is_due = match step.when {
+        When::Failure => run.follows_failure(step),
+        When::NoneFailed => run.follows_failure(step).map(|follows| !follows),
+        When::Always | When::Success => Some(true),
+    };
+    ensure!(is_due != Some(false) || run.starts(id).next().is_none(), "{id} ran, but its `when` does not hold");
+    for instance in end.instances_of(id).filter(|_| !run.may_be_halted(step)) {
+        let expected: &[&str] = match is_due.map(|is_due| is_due && run.verdict(step, None) != Some(false)) {
+            Some(true) => &["succeeded", "failed"],
+            Some(false) => &["skipped"],
+            None => &["succeeded", "failed", "skipped"],
+        };
+        let state = instance.state.as_str();
+        let is_overdue = step.when == When::NoneFailed && state == "expired"; // S26 checks that it has a deadline
+        ensure!(is_overdue || expected.contains(&state), "{id} is {state}, not one of {expected:?}");
     }
-    for (_, args) in run.arguments(id).filter(|_| step.when == When::Failure) {
+    for (_, args) in run.arguments(step).filter(|_| step.when == When::Failure) {
         let is_true = |failure: &serde_json::Value| {
             end.instances.iter().any(|instance| failure["node"] == instance.id && failure["state"] == instance.state)
         };

@@ -8,7 +8,9 @@ use serde_json::Value;
 
 use super::Violation;
 use super::runs::{Run, check_each};
-use crate::history::{DecidedVerdict, Evidence, Items, Line, RunEnd, Step, What, WorkflowEvent, WorkflowHistory};
+use crate::history::{
+    DecidedVerdict, Evidence, Items, Line, RunEnd, Step, What, WorkflowEvent, WorkflowHistory, name_in, path_of,
+};
 
 const PROPERTY: &str = "S32 retries";
 
@@ -41,8 +43,8 @@ fn check_requests(evidence: &Evidence) -> anyhow::Result<()> {
 fn check_keys(evidence: &Evidence) -> anyhow::Result<()> {
     let mut owners = BTreeMap::new();
     for (line, key) in keyed(evidence.ledger.iter()) {
-        let node = (&line.graph, &line.node);
-        ensure!(*owners.entry(key).or_insert(node) == node, "{node:?} shares the key {key}");
+        let node = (&line.graph, path_of(&line.node));
+        ensure!(*owners.entry(key).or_insert_with(|| node.clone()) == node, "{node:?} shares the key {key}");
     }
     for (id, workflow) in &evidence.workflows {
         let starts = || keyed(evidence.ledger.iter().filter(|line| line.graph == *id));
@@ -55,7 +57,10 @@ fn check_keys(evidence: &Evidence) -> anyhow::Result<()> {
             |record| matches!(&record.what, What::Workflow { graph, event: WorkflowEvent::KeysFollowItems } if graph == id),
         );
         if is_new || by_index.is_err() {
-            one_to_one(starts().filter_map(|(line, key)| Some(((id, &line.node, item(workflow, line)?), key))))?;
+            let items = |line: &Line| {
+                workflow.around(&line.node).map(|step| item(workflow, step, line)).collect::<Option<Vec<_>>>()
+            };
+            one_to_one(starts().filter_map(|(line, key)| Some(((id, path_of(&line.node), items(line)?), key))))?;
         }
     }
     Ok(())
@@ -66,16 +71,16 @@ fn keyed<'a>(lines: impl Iterator<Item = &'a Line>) -> impl Iterator<Item = (&'a
 }
 
 /// The `for_each` item of a `Start` line (null for other nodes), and the number of equal items before it in the list.
-/// `None` if the operator never read the list.
-fn item(workflow: &WorkflowHistory, line: &Line) -> Option<(String, usize)> {
-    let items = match &workflow.spec.step(&line.node)?.for_each {
+/// `None` if the operator never read the list. `step` is the line's node, or a node around it.
+fn item(workflow: &WorkflowHistory, step: &Step, line: &Line) -> Option<(String, usize)> {
+    let items = match &step.for_each {
         None => return Some((Value::Null.to_string(), 0)),
         Some(Items::Literal(items)) => items,
         Some(Items::From(source)) => {
             workflow.ends().nth(workflow.run_at(line.fence))?.results.get(source)?["list"].as_array()?
         }
     };
-    let (item, before) = items.get(..=line.index as usize)?.split_last()?;
+    let (item, before) = items.get(..=step.index_around(&line.node, line.index)? as usize)?.split_last()?;
     Some((item.to_string(), before.iter().filter(|other| *other == item).count()))
 }
 
@@ -104,25 +109,29 @@ fn check_last_runs(evidence: &Evidence) -> anyhow::Result<()> {
 }
 
 fn check_step(evidence: &Evidence, run: &Run<'_>, previous: &RunEnd, step: &Step) -> anyhow::Result<()> {
-    let ancestors = run.spec.ancestors(step);
-    let is_requested = run.from.is_some_and(|from| from == step.id || ancestors.contains(from));
-    let is_reevaluated = run.spec.is_handler(step) && !ancestors.iter().all(|node| previous.has_succeeded(node));
-    if is_requested {
+    if run.is_requested(step) {
         ensure!(run.result_fences(&step.id).all(|fence| run.has(fence)), "{} kept a result despite from", step.id);
         return Ok(());
     }
     for before in previous.instances_of(&step.id) {
         let (id, now) = (&before.id, run.end.instances.iter().find(|now| now.id == before.id));
-        if before.state == "succeeded" && !is_reevaluated {
+        let contains_from = run.from.is_some_and(|from| from.starts_with(&name_in(id, "")));
+        if step.is_done(before) && !run.is_reevaluated(step) && !contains_from {
             let kept = now == Some(before) && run.end.results.get(id) == previous.results.get(id);
-            let ran = run.starts(&step.id).any(|start| start.index == before.index.unwrap_or(0));
-            ensure!(kept && !ran, "{id} had succeeded, but ran again or lost its result");
-        } else if let Some(now) = now.filter(|now| now.state == "failed") {
+            let ran = run.has_started(step, before);
+            ensure!(kept && !ran, "{id} was done, but ran again or lost its result");
+        } else if let Some(now) = now.filter(|now| now.state == "failed" && step.is_program()) {
             // After a restore, an operator can decide that an instance has failed before it has an attempt.
             let is_decided = evidence.decisions().any(|it| {
                 (it.graph, it.node, it.verdict) == (&run.spec.id, &step.id, DecidedVerdict::Fail) && run.has(it.fence)
             });
-            ensure!(now.attempts > before.attempts || is_decided, "{id} failed without a new attempt");
+            // A child that starts again counts its attempts from zero.
+            let is_new = run.parent.is_some_and(|parent| parent.run.is_reevaluated(parent.step));
+            let has_tried = now.attempts > if is_new { 0 } else { before.attempts };
+            ensure!(
+                has_tried || is_decided || run.verdict(step, now.index).is_none(),
+                "{id} failed without a new attempt"
+            );
         }
     }
     Ok(())

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use anyhow::ensure;
 
 use super::Violation;
-use crate::history::{Evidence, ScheduleEnd, ScheduleHistory};
+use crate::history::{Evidence, GraphSpec, ScheduleEnd, ScheduleHistory};
 
 const PROPERTY: &str = "S33 scheduled times";
 
@@ -26,8 +26,11 @@ fn check_none_doubled(evidence: &Evidence, schedule: &ScheduleHistory<'_>, end: 
     ensure!(count as u64 == end.started, "{} runs were started, but there are {count} graphs", end.started);
     let (mut times, mut manual) = (BTreeSet::new(), 0);
     for graph in &schedule.graphs {
-        let submissions =
-            evidence.log.of_graph(&graph.id).filter(|(_, event)| event.state.as_deref() == Some("running"));
+        let mut states: Vec<_> = evidence.log.of_graph(&graph.id).map(|(_, event)| event.state.as_deref()).collect();
+        if evidence.graphs.get(&graph.id).is_some_and(GraphSpec::is_nested) {
+            states.dedup();
+        }
+        let submissions = states.into_iter().filter(|state| *state == Some("running"));
         let retries = evidence.run_at(&graph.id, u64::MAX);
         ensure!(submissions.count() <= 1 + retries, "{} was submitted twice", graph.id);
         match schedule.time_of(&graph.id) {

@@ -87,13 +87,17 @@ fn check_final_reads<'a>(evidence: &'a Evidence, causes: &Causes<'a>) -> anyhow:
 
 fn check_step<'a>(run: &Run<'a>, step: &'a Step, causes: &Causes<'a>) -> anyhow::Result<()> {
     let (graph, node) = (run.spec.id.as_str(), step.id.as_str());
-    if !run.end.has_succeeded(node) {
-        return Ok(());
+    if !step.is_program() {
+        return Ok(()); // S45 and S47 check the causes of these
     }
-    if step.for_each.is_none() {
+    let is_complete = run.end.has_succeeded(node);
+    let has_succeeded = |index| {
+        is_complete || run.end.instances_of(node).any(|one| one.index == Some(index) && one.state == "succeeded")
+    };
+    if step.for_each.is_none() && is_complete {
         ensure!(causes.fences(graph, node, 0).next().is_some(), "{node} has succeeded without an effect or a decision");
     }
-    for (index, item) in (0..).zip(run.items(step).into_iter().flatten()) {
+    for (index, item) in (0..).zip(run.items(step).into_iter().flatten()).filter(|(index, _)| has_succeeded(*index)) {
         let is_decided =
             causes.decided.range((graph, node, index, 0)..=(graph, node, index, u64::MAX)).next().is_some();
         ensure!(

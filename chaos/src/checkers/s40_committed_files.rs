@@ -6,7 +6,9 @@ use anyhow::{Context as _, ensure};
 
 use super::Violation;
 use super::runs::{Run, check_each};
-use crate::history::{Evidence, FileSet, InstanceEnd, LineKind, RunEnd, Step, What, WorkflowEvent};
+use crate::history::{
+    Evidence, FileSet, InstanceEnd, LineKind, RESULT_NODE, RunEnd, Step, What, WorkflowEvent, name_in,
+};
 use crate::work::files::{bundled, outputs};
 
 const PROPERTY: &str = "S40 only committed files";
@@ -14,7 +16,9 @@ const PROPERTY: &str = "S40 only committed files";
 pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
     let whole = check_plain_graphs(evidence).and_then(|()| check_downloads(evidence));
     whole.map_err(|error| Violation::new(PROPERTY, error.to_string()))?;
-    check_each(evidence, PROPERTY, |run| run.spec.steps.iter().try_for_each(|step| check_inputs(run, step)))
+    check_each(evidence, PROPERTY, |run| {
+        run.spec.steps.iter().filter(|step| step.is_program()).try_for_each(|step| check_inputs(run, step))
+    })
 }
 
 fn check_plain_graphs(evidence: &Evidence) -> anyhow::Result<()> {
@@ -29,7 +33,8 @@ fn check_inputs(run: &Run<'_>, step: &Step) -> anyhow::Result<()> {
     let expected = run.spec.bundle.map(|bundle| {
         let mut files = bundled(bundle);
         for producer in step.after.iter().flat_map(|node| run.end.instances_of(node)) {
-            let place = producer.index.map(|index| format!("{}/{index}/", producer.node)).unwrap_or_default();
+            let name = producer.node.rsplit('.').next().unwrap_or_default();
+            let place = producer.index.map(|index| format!("{name}/{index}/")).unwrap_or_default();
             let placed = committed(&run.spec.id, run.end, producer).into_iter();
             files.extend(placed.map(|(path, text)| (format!("{place}{path}"), text)));
         }
@@ -60,6 +65,8 @@ fn check_downloads(evidence: &Evidence) -> anyhow::Result<()> {
 
 /// The outputs of the attempt that produced an instance's result. Empty without a result, or if an operator gave it.
 fn committed(graph: &str, end: &RunEnd, instance: &InstanceEnd) -> FileSet {
+    let inner = name_in(&instance.id, RESULT_NODE);
+    let node = end.instances_of(&inner).next().unwrap_or(instance);
     let fence = end.results.get(&instance.id).and_then(|result| result["fence"].as_u64());
-    fence.map(|fence| outputs((graph, &instance.node, instance.index.unwrap_or(0)), fence)).unwrap_or_default()
+    fence.map(|fence| outputs((graph, &node.node, node.index.unwrap_or(0)), fence)).unwrap_or_default()
 }

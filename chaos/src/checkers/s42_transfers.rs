@@ -12,12 +12,14 @@ pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
     // A restore closes every attempt. An earlier cluster's history covers the attempts that ended before it.
     let base = evidence.restores().last().map_or(0, |restored| restored.base);
     check_each(evidence, "S42 transfers repeat nothing", |run| {
-        for instance in run.end.instances.iter().filter(|_| run.spec.bundle.is_some()) {
+        for (step, instance) in run.instances().filter(|(step, _)| run.spec.bundle.is_some() && step.is_program()) {
             let is_own = |line: &&Line| (&line.node, line.index) == (&instance.node, instance.index.unwrap_or(0));
             let lines: Vec<&Line> =
                 run.lines.iter().copied().filter(is_own).filter(|line| run.has(line.fence)).collect();
+            let is_kept = step.flow.optional && run.previous.is_some_and(|it| it.instances.contains(instance));
+            let needs_start = instance.state == "failed" && !is_kept && run.verdict(step, instance.index).is_some();
             ensure!(
-                instance.state != "failed" || !lines.is_empty() || may_lack_inputs(evidence, run, base),
+                !needs_start || !lines.is_empty() || may_lack_inputs(evidence, run, base),
                 "{} failed without a start of its program",
                 instance.id
             );
@@ -52,7 +54,9 @@ fn check_success(
     let (until_index, until_ms) = next.map_or((run.end.index, u64::MAX), |next| (next.fence, next.at));
     // Stopping a graph or a missed deadline cancels an upload. An irrevocable instance then needs a decision.
     let is_decided = evidence.decisions().any(|it| (it.graph, it.fence) == (&end.graph, end.fence));
-    let may_be_stopped = run.end.state != "succeeded" || run.spec.steps.iter().any(|step| step.deadline_ms.is_some());
+    let may_be_stopped = run.end.state != "succeeded"
+        || run.history.graphs().flat_map(|graph| &graph.steps).any(|step| step.deadline_ms.is_some())
+        || run.failures().next().is_some();
     ensure!(
         (is_decided && may_be_stopped)
             || may_be_lost(evidence, end, until_index)

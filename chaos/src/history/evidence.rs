@@ -94,13 +94,22 @@ impl Evidence {
 
     /// Looks up a node of a workflow. `None` for other graphs.
     pub(crate) fn step(&self, graph: &str, node: &str) -> Option<&Step> {
-        self.workflows.get(graph)?.spec.step(node)
+        self.workflows.get(graph)?.step(node)
     }
 
     /// The tool of a node, in a graph or a workflow.
     pub(crate) fn tool(&self, graph: &str, node: &str) -> Option<&Tool> {
         let in_graph = self.graphs.get(graph).and_then(|graph| graph.node(node)).map(|node| &node.tool);
-        in_graph.or_else(|| Some(&self.step(graph, node)?.tool))
+        in_graph.or_else(|| Some(&self.step(graph, node).filter(|step| step.is_program())?.tool))
+    }
+
+    /// The graph that a call cancels, and whether the call or the graph asks for a clean-up.
+    pub(crate) fn cancellation<'a>(&self, call: &'a Call) -> Option<(&'a str, bool)> {
+        if let Call::CancelWith { graph, cleanup } = call {
+            return Some((graph, *cleanup));
+        }
+        let Call::Cancel { graph } = call else { return None };
+        Some((graph, self.workflows.get(graph).and_then(|it| it.spec.flow).is_some_and(|flow| flow.cleans_up)))
     }
 
     /// Whether an operator requested the deletion of a graph.

@@ -159,6 +159,11 @@ impl GraphSpec {
         document
     }
 
+    /// Whether the nodes are those of a child. Such a graph repeats its `running` event, as when the child starts.
+    pub(crate) fn is_nested(&self) -> bool {
+        self.nodes.iter().any(|node| node.id.contains('.'))
+    }
+
     pub(crate) fn node(&self, id: &str) -> Option<&NodeSpec> {
         self.nodes.iter().find(|node| node.id == id)
     }

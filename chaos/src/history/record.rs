@@ -294,6 +294,20 @@ pub(crate) enum Call {
     Cancel {
         graph: String,
     },
+    /// Cancels a graph, overriding its `on_cancel`.
+    CancelWith {
+        graph: String,
+        cleanup: bool,
+    },
+    /// Approves an instance with a value, or rejects it.
+    Answer {
+        graph: String,
+        node: String,
+        run: u32,
+        value: Option<u64>,
+        /// Whether the request's token may answer.
+        is_entitled: bool,
+    },
     Read {
         graph: String,
         stale: bool,
@@ -322,6 +336,8 @@ impl Call {
             Self::Retry { .. }
             | Self::Conflict { .. }
             | Self::Cancel { .. }
+            | Self::CancelWith { .. }
+            | Self::Answer { .. }
             | Self::Read { .. }
             | Self::Decide { .. } => None,
         }
@@ -336,6 +352,8 @@ impl fmt::Display for Call {
             Self::Retry { graph, run, .. } => write!(f, "retry run {run} of {graph}"),
             Self::Conflict { graph } => write!(f, "submit another {graph}"),
             Self::Cancel { graph } => write!(f, "cancel {graph}"),
+            Self::CancelWith { graph, cleanup } => write!(f, "cancel {graph} (clean-up: {cleanup})"),
+            Self::Answer { graph, node, value, .. } => write!(f, "answer {graph}/{node} with {value:?}"),
             Self::Read { graph, stale: false } => write!(f, "read {graph}"),
             Self::Read { graph, stale: true } => write!(f, "read {graph} (stale)"),
             Self::Decide { graph, node, index, verdict, .. } => {

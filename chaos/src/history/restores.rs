@@ -92,7 +92,8 @@ impl Lineage {
         let mut records = self.records.clone();
         records.retain_mut(|record| match &mut record.what {
             What::Invoke { op, .. } => !is_past_backup && !refused.contains(op),
-            What::Ok { index, .. } => {
+            What::Ok { index, graph, .. } => {
+                graph.iter_mut().map(|it| &mut it.state).for_each(hide_pause);
                 is_past_backup |= *index > kept;
                 *index <= kept
             }
@@ -102,6 +103,7 @@ impl Lineage {
             }
             What::Entry { events, .. } => {
                 events.retain(|event| event.forager.is_none() || event.graph.is_some());
+                events.iter_mut().filter(|it| is_paused(it)).flat_map(|it| &mut it.state).for_each(hide_pause);
                 true
             }
             What::Stream { after, .. } => *after <= kept,
@@ -201,7 +203,7 @@ fn translate(era: &[Record], cluster: usize, restored: &Restored) -> Vec<Record>
                 to_fence(index);
             }
             What::Ok { index, graph, .. } => {
-                graph.iter_mut().filter(|it| it.state == "paused").for_each(|it| "running".clone_into(&mut it.state));
+                graph.iter_mut().map(|it| &mut it.state).for_each(hide_pause);
                 to_fence(index);
             }
             What::Stream { after: index, .. } | What::Gap { resumed_after: index, .. } => to_fence(index),
@@ -210,6 +212,13 @@ fn translate(era: &[Record], cluster: usize, restored: &Restored) -> Vec<Record>
         }
     }
     records
+}
+
+/// A rebuilt cluster's history shows no pause, including one that began before the backup.
+fn hide_pause(state: &mut String) {
+    if state == "paused" {
+        "running".clone_into(state);
+    }
 }
 
 fn is_start(event: &Event) -> bool {

@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 
 use super::files::FileSet;
+use super::flow::{Child, GraphFlow, RESULT_NODE, StepFlow, is_within, name_in};
 use super::graph::Tool;
 use super::record::{Record, What};
 use crate::work::files::output_directory;
@@ -23,6 +24,9 @@ pub(crate) struct Workflow {
     /// The number of the graph's bundle. With one, nodes have outputs, and take those of their dependencies as inputs.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) bundle: Option<usize>,
+    /// Set if the workflow uses the features of level 3.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) flow: Option<GraphFlow>,
     pub(crate) steps: Vec<Step>,
 }
 
@@ -37,10 +41,12 @@ pub(crate) struct Step {
     /// `$failures` instead.
     pub(crate) input: Option<String>,
     pub(crate) for_each: Option<Items>,
-    /// Instances with an even index fail up to this attempt number.
+    /// Instances with an even index fail up to this attempt number. In the child of an item, only those of `a` do.
     pub(crate) failing_attempts: u64,
-    /// The node's deadline, relative to the submission or the latest retry.
+    /// The node's deadline, relative to the submission, the start of its child or the latest retry.
     pub(crate) deadline_ms: Option<u64>,
+    #[serde(default)]
+    pub(crate) flow: StepFlow,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -49,6 +55,7 @@ pub(crate) enum When {
     Success,
     Failure,
     Always,
+    NoneFailed,
 }
 
 /// The list of a `for_each` node. Each instance gets its item as `args.item`.
@@ -120,6 +127,7 @@ pub(crate) struct InstanceEnd {
 #[derive(Debug)]
 pub(crate) struct WorkflowHistory {
     pub(crate) spec: Workflow,
+    pub(crate) children: Vec<Child>,
     /// The runs that were requested. Only the last run can be unfinished or refused.
     pub(crate) runs: Vec<Run>,
     /// Whether the operator requested the deletion of the graph.
@@ -138,10 +146,23 @@ pub(crate) struct Run {
 
 impl Workflow {
     pub(crate) fn document(&self) -> Value {
+        let mut document = self.body(self.bundle.is_some(), false);
+        document["id"] = json!(self.id);
+        if self.flow.is_some_and(|flow| flow.cleans_up) {
+            document["on_cancel"] = "cleanup".into();
+        }
+        if let Some(most) = self.flow.and_then(|flow| flow.max_parallel) {
+            document["max_parallel"] = most.into();
+        }
+        document
+    }
+
+    /// The fields that a graph and a sub-graph share.
+    pub(super) fn body(&self, has_files: bool, is_child: bool) -> Value {
         let nodes: Map<_, _> =
-            self.steps.iter().map(|step| (step.id.clone(), step.document(self.bundle.is_some()))).collect();
+            self.steps.iter().map(|step| (step.id.clone(), step.document(self, has_files, is_child))).collect();
         let on_failure = if self.fail_graph { "fail_graph" } else { "continue" };
-        json!({"id": self.id, "on_failure": on_failure, "on_deadline": self.on_deadline, "nodes": nodes})
+        json!({"on_failure": on_failure, "on_deadline": self.on_deadline, "nodes": nodes})
     }
 
     pub(crate) fn step(&self, id: &str) -> Option<&Step> {
@@ -164,7 +185,7 @@ impl Workflow {
         self.is_or_follows(step, |step| step.when != When::Success)
     }
 
-    fn is_or_follows(&self, step: &Step, test: fn(&Step) -> bool) -> bool {
+    pub(crate) fn is_or_follows(&self, step: &Step, test: fn(&Step) -> bool) -> bool {
         test(step) || step.after.iter().filter_map(|id| self.step(id)).any(|parent| self.is_or_follows(parent, test))
     }
 }
@@ -176,22 +197,47 @@ impl Step {
 
     /// Whether the node has outputs if its workflow has files. A `when: always` node has no successors.
     pub(crate) fn has_outputs(&self) -> bool {
-        self.when != When::Always
+        self.when != When::Always && !self.is_approval()
     }
 
-    fn document(&self, has_files: bool) -> Value {
-        let args = json!({"failing_attempts": self.failing_attempts});
-        let mut node = json!({"tool": self.tool.name(), "retries": 0, "args": args, "after": self.after});
+    /// Whether an instance of this node succeeded, or its failure is tolerated.
+    pub(crate) fn is_done(&self, instance: &InstanceEnd) -> bool {
+        instance.state == "succeeded" || (self.flow.optional && instance.has_failed())
+    }
+
+    fn args(&self, is_in_child: bool) -> Value {
+        let mut args = json!({"failing_attempts": self.failing_attempts});
+        if self.when == When::Failure {
+            args["input"] = json!({"$failures": ""});
+        } else if let Some(input) = &self.input {
+            args["input"] = json!({"$ref": input});
+        }
+        if self.for_each.is_some() {
+            args["item"] = json!({"$item": ""});
+        }
+        if is_in_child {
+            args["given"] = json!({"$param": "given"});
+        }
+        args
+    }
+
+    fn document(&self, graph: &Workflow, has_files: bool, is_in_child: bool) -> Value {
+        let args = self.args(is_in_child);
+        let mut node = match &self.flow.action {
+            None => json!({"tool": self.tool.name(), "retries": 0, "args": args}),
+            Some(action) => action.document(&args, has_files),
+        };
+        node["after"] = json!(self.after);
         if self.when != When::Success {
             node["when"] = json!(self.when);
         }
-        if self.when == When::Failure {
-            node["args"]["input"] = json!({"$failures": ""});
-        } else if let Some(input) = &self.input {
-            node["args"]["input"] = json!({"$ref": input});
+        if let Some(condition) = &self.flow.condition {
+            node["if"] = condition.expression().into();
+        }
+        if self.flow.optional {
+            node["optional"] = true.into();
         }
         if let Some(items) = &self.for_each {
-            node["args"]["item"] = json!({"$item": ""});
             node["for_each"] = match items {
                 Items::Literal(items) => json!(items),
                 Items::From(source) => json!({"$ref": format!("{source}#/list")}),
@@ -200,10 +246,11 @@ impl Step {
         if let Some(ms) = self.deadline_ms {
             node["deadline"] = format!("{ms}ms").into();
         }
-        if has_files {
+        if has_files && self.is_program() {
             node["timeout"] = TIMEOUT_WITH_FILES.into();
-            if !self.after.is_empty() {
-                node["inputs"] = json!(self.after);
+            let inputs: Vec<_> = self.after.iter().filter(|id| graph.step(id).is_some_and(Self::has_outputs)).collect();
+            if !inputs.is_empty() {
+                node["inputs"] = json!(inputs);
             }
             if self.has_outputs() {
                 node["outputs"] = output_directory(&self.id).into();
@@ -213,7 +260,17 @@ impl Step {
     }
 }
 
+impl InstanceEnd {
+    pub(crate) fn has_failed(&self) -> bool {
+        matches!(self.state.as_str(), "failed" | "expired")
+    }
+}
+
 impl RunEnd {
+    pub(crate) fn has_child(&self, parent: &InstanceEnd) -> bool {
+        self.instances_of(&name_in(&parent.id, RESULT_NODE)).next().is_some()
+    }
+
     pub(crate) fn instances_of(&self, node: &str) -> impl Iterator<Item = &InstanceEnd> {
         self.instances.iter().filter(move |instance| instance.node == node)
     }
@@ -231,7 +288,8 @@ impl WorkflowHistory {
             let What::Workflow { graph, event } = &record.what else { continue };
             let requested = || Run { requested_at_us: record.at_us, ..Run::default() };
             if let WorkflowEvent::Submitting(spec) = event {
-                all.insert(graph.clone(), Self { spec: spec.clone(), runs: vec![requested()], may_be_deleted: false });
+                let (children, runs) = (spec.children(), vec![requested()]);
+                all.insert(graph.clone(), Self { spec: spec.clone(), children, runs, may_be_deleted: false });
             }
             let Some(Self { runs, may_be_deleted, .. }) = all.get_mut(graph) else { continue };
             if matches!(event, WorkflowEvent::Retrying { .. }) && runs.iter().all(|run| run.end.is_some()) {
@@ -250,6 +308,33 @@ impl WorkflowHistory {
             }
         }
         all
+    }
+
+    /// The workflow, and then each child that it can start.
+    pub(crate) fn graphs(&self) -> impl Iterator<Item = &Workflow> {
+        std::iter::once(&self.spec).chain(self.children.iter().map(|child| &child.spec))
+    }
+
+    /// Looks up a node at any depth by its full name.
+    pub(crate) fn step(&self, node: &str) -> Option<&Step> {
+        self.graphs().find_map(|graph| graph.step(node))
+    }
+
+    /// The nodes whose children contain this node, outermost first, and then the node itself.
+    pub(crate) fn around(&self, node: &str) -> impl Iterator<Item = &Step> {
+        let names = node.match_indices('.').map(|(dot, _)| &node[..dot]).chain([node]);
+        names.filter_map(|name| self.step(name))
+    }
+
+    /// Whether the node has `when: always`, or is inside such a node.
+    pub(crate) fn is_cleanup(&self, node: &str) -> bool {
+        self.around(node).any(|step| step.when == When::Always)
+    }
+
+    /// The deadlines that can expire a node: its own, and those around and inside it.
+    pub(crate) fn deadlines(&self, node: &str) -> impl Iterator<Item = u64> {
+        let steps = self.graphs().flat_map(|graph| &graph.steps);
+        steps.filter_map(|step| step.deadline_ms.filter(|_| is_within(node, &step.id) || is_within(&step.id, node)))
     }
 
     /// The finished runs, in order.

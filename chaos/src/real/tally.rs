@@ -37,6 +37,8 @@ impl Tally {
             | Call::Retry { .. }
             | Call::Conflict { .. }
             | Call::Cancel { .. }
+            | Call::CancelWith { .. }
+            | Call::Answer { .. }
             | Call::Read { .. }
             | Call::Decide { .. } => None,
         });

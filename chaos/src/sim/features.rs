@@ -29,6 +29,7 @@ pub(super) enum Feature {
     Files,
     LostDisks,
     Spares,
+    Flows,
 }
 
 /// Each feature, with the percentage of seeds that draw it. Append new features, so that existing seeds keep their
@@ -54,6 +55,7 @@ const SHARES: &[(Feature, u64)] = &[
     (Feature::Files, 40),
     (Feature::LostDisks, 30),
     (Feature::Spares, 15),
+    (Feature::Flows, 40),
 ];
 
 /// A set of features.

@@ -34,7 +34,7 @@ const RECONFIGURING: [Feature; 7] = [
 const DISASTERS: [Feature; 2] = [Feature::Restore, Feature::Recovery];
 
 /// The features that are disabled on slow links and disks, because L10 assumes a fixed load and no other fault.
-const NOT_SLOW: [Feature; 3] = [Feature::Workflows, Feature::Schedules, Feature::HangingDisk];
+const NOT_SLOW: [Feature; 4] = [Feature::Workflows, Feature::Flows, Feature::Schedules, Feature::HangingDisk];
 
 /// The parameters of one run.
 #[derive(Debug, Clone)]
@@ -214,9 +214,11 @@ impl Plan {
         Self::with_features(seed, Features::draw(seed))
     }
 
-    /// The seed's plan without the features that change a daemon's configuration or replace the cluster.
+    /// The seed's plan without the features that change a daemon's configuration or replace the cluster. It has no
+    /// flows either, so that regression seeds keep their load.
     pub(super) fn with_fixed_settings(seed: u64) -> Self {
-        Self::with_features(seed, Features::draw(seed).without(RECONFIGURING).without(DISASTERS))
+        let features = Features::draw(seed).without(RECONFIGURING).without(DISASTERS);
+        Self::with_features(seed, features.without([Feature::Flows]))
     }
 
     /// The seed's cluster and faults, with exactly these features.

@@ -74,7 +74,8 @@ impl ProgramSimulator for Programs {
             let mut output = json!({"fence": end.fence});
             if let Some(Invocation { args, .. }) = invocation {
                 let attempt = call.environment.get("ANTFARM_ATTEMPT").and_then(|attempt| attempt.parse().ok());
-                if end.index.is_multiple_of(2) && attempt <= args["failing_attempts"].as_u64() {
+                let may_fail = end.index.is_multiple_of(2) && args["given"].get("item").is_none_or(|item| item == "a");
+                if may_fail && attempt <= args["failing_attempts"].as_u64() {
                     ledger.write(line(LineKind::End, Some(1)));
                     return ProgramEnd { code: 1, output: String::new() };
                 }

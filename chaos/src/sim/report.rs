@@ -1,5 +1,7 @@
 //! Statistics of simulated runs, and the check that they covered every fault and every pair of features.
 
+mod flows;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::time::Duration;
@@ -10,6 +12,7 @@ use super::world::{MODEL_SLOTS, PREFETCH};
 use crate::history::{
     Evidence, FaultKind, ForagerSeen, Goal, Line, LineKind, ObjectEvent, Tool, What, When, WorkflowEvent,
 };
+use flows::{FLOW_EVENTS, flow_events};
 
 /// The minimum number of seeds for the fault coverage check. With fewer, a kind may be missing by chance.
 const ENOUGH_SEEDS: u64 = 50;
@@ -68,6 +71,8 @@ pub(super) struct Report {
     pub(super) features: [usize; FEATURES.len()],
     /// How often each of [`FILE_EVENTS`] occurred.
     pub(super) files: [usize; FILE_EVENTS.len()],
+    /// How often each of [`FLOW_EVENTS`] occurred.
+    pub(super) flows: [usize; FLOW_EVENTS.len()],
     pub(super) pairs: Pairs,
 }
 
@@ -83,6 +88,7 @@ impl Report {
             bytes: finished.network.bytes,
             features: features(evidence),
             files: file_events(evidence),
+            flows: flow_events(evidence),
             pairs: Pairs::of(used(finished)),
             ..Self::default()
         };
@@ -140,6 +146,7 @@ impl Report {
         self.bytes += other.bytes;
         self.features.iter_mut().zip(other.features).for_each(|(sum, count)| *sum += count);
         self.files.iter_mut().zip(other.files).for_each(|(sum, count)| *sum += count);
+        self.flows.iter_mut().zip(other.flows).for_each(|(sum, count)| *sum += count);
         self.pairs.add(&other.pairs);
     }
 
@@ -165,9 +172,10 @@ impl fmt::Display for Report {
         let faults = self.faults.iter().map(|(kind, (injected, effective))| format!("{effective}/{injected} {kind}"));
         let features = FEATURES.iter().zip(self.features).map(|(name, count)| format!("{count} {name}"));
         let files = FILE_EVENTS.iter().zip(self.files).map(|(name, count)| format!("{count} {name}"));
+        let flows = FLOW_EVENTS.iter().zip(self.flows).map(|(name, count)| format!("{count} {name}"));
         write!(
             f,
-            "{} seeds, {:.2} simulated hours, {} elections, faults that took effect of those that were tried: {}; {} commits, {} submissions, {} attempts ({} with marks in the ledger, {} of limited tools), {} polls with automatic prefetch, {} lost foragers, {} restores and recoveries, {} snapshots, {} connections, {} MB; workflows: {}; files: {}",
+            "{} seeds, {:.2} simulated hours, {} elections, faults that took effect of those that were tried: {}; {} commits, {} submissions, {} attempts ({} with marks in the ledger, {} of limited tools), {} polls with automatic prefetch, {} lost foragers, {} restores and recoveries, {} snapshots, {} connections, {} MB; workflows: {}; files: {}; flows: {}",
             self.seeds,
             self.simulated.as_secs_f64() / 3_600.0,
             self.elections,
@@ -185,6 +193,7 @@ impl fmt::Display for Report {
             self.bytes >> 20,
             features.collect::<Vec<_>>().join(", "),
             files.collect::<Vec<_>>().join(", "),
+            flows.collect::<Vec<_>>().join(", "),
         )
     }
 }
@@ -206,7 +215,9 @@ pub(super) fn used(finished: &Finished) -> Features {
     }
     for change in evidence.log.changes().filter(|change| change.state == "assigned") {
         let is_limited = matches!(evidence.tool(change.graph, change.node), Some(Tool::Capped | Tool::Paced));
-        let is_workflow = evidence.workflows.get(change.graph).is_some_and(|it| it.spec.bundle.is_none());
+        let spec = evidence.workflows.get(change.graph).map(|it| &it.spec);
+        let is_workflow = spec.is_some_and(|spec| spec.bundle.is_none() && spec.flow.is_none());
+        used = used.with(spec.and_then(|spec| spec.flow).map(|_| Feature::Flows));
         used = used.with(is_limited.then_some(Feature::Limits));
         used = used.with(is_workflow.then_some(Feature::Workflows));
         used = used.with(schedules.iter().any(|one| one.owns(change.graph)).then_some(Feature::Schedules));

@@ -9,13 +9,15 @@ use super::plan::Plan;
 use crate::random::Random;
 use crate::work::ScheduleOperator;
 
-/// Starts one operator for each overlap policy. With files, one of the schedules has a bundle.
+/// Starts one operator for each overlap policy. With files, one of the schedules has a bundle, and with flows,
+/// one has a sub-graph.
 pub(super) fn start(harness: &Harness, plan: &Plan) {
     let mut random = Random::new(plan.seed ^ 0xc207);
     let bundled = Random::new(plan.seed).pick(Overlap::NAMED.len()).filter(|_| plan.has(Feature::Files));
+    let nested = Random::new(plan.seed ^ 0x5ab).pick(Overlap::NAMED.len()).filter(|_| plan.has(Feature::Flows));
     for (position, (overlap, _)) in Overlap::NAMED.into_iter().enumerate().filter(|_| plan.has(Feature::Schedules)) {
         let context = SimulatedContext::new(harness, format!("scheduler-{overlap}"));
-        let operator = ScheduleOperator::new(context, overlap, &mut random);
+        let operator = ScheduleOperator::new(context, overlap, &mut random).with_nesting(nested == Some(position));
         harness.clients.spawn(Box::pin(operator.with_bundle(bundled.filter(|it| *it == position)).work()));
     }
 }

@@ -77,6 +77,19 @@ fn twenty_seeds_together_exercise_every_workflow_feature() {
 }
 
 #[test]
+fn forty_seeds_together_exercise_conditions_sub_graphs_approvals_and_clean_up() {
+    let mut total = super::report::Report::default();
+    let complete = (0..40).any(|seed| {
+        match judge(&short_with(seed, [Feature::Flows, Feature::Tokens])) {
+            Verdict::Sound(report) => total.add(&report),
+            Verdict::Violated(violated) => panic!("seed {seed}: {:?}", violated.what),
+        }
+        !total.flows.contains(&0)
+    });
+    assert!(complete, "{total}");
+}
+
+#[test]
 fn during_bursts_of_short_tasks_a_forager_returns_a_prefetched_attempt_for_reassignment() {
     let is_returned = (0..10).any(|seed| {
         let plan = short_with(seed, [Feature::AutoPrefetch]);

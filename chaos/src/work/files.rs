@@ -45,13 +45,15 @@ pub(crate) fn bundled(bundle: usize) -> FileSet {
 
 /// The directory in which a node's programs write their outputs.
 pub(crate) fn output_directory(node: &str) -> String {
-    format!("out-{node}")
+    format!("out-{}", node.rsplit('.').next().unwrap_or(node))
 }
 
 /// The files that an attempt writes. Their contents and one name identify the attempt, so any mixture shows.
 pub(crate) fn outputs((graph, node, index): (&str, &str, u32), fence: u64) -> FileSet {
-    let file =
-        |name: String| (format!("{}/{name}", output_directory(node)), format!("{name} of {graph}[{index}]#{fence}"));
+    let child = node.rfind('.').map_or("", |dot| &node[..=dot]);
+    let file = |name: String| {
+        (format!("{}/{name}", output_directory(node)), format!("{child}{name} of {graph}[{index}]#{fence}"))
+    };
     ["first".to_owned(), format!("only/{fence}"), "rest".to_owned()].map(file).into()
 }
 

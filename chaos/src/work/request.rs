@@ -21,6 +21,18 @@ pub(crate) fn request(call: &Call, ledger: &str) -> (String, Option<Value>) {
             ("/v1/graphs".into(), Some(json!({"id": graph, "nodes": {"another": {"tool": "noop"}}})))
         }
         Call::Cancel { graph } => (format!("/v1/graphs/{graph}/cancel"), Some(json!({}))),
+        Call::CancelWith { graph, cleanup } => {
+            (format!("/v1/graphs/{graph}/cancel?cleanup={cleanup}"), Some(json!({})))
+        }
+        Call::Answer { graph, node, run, value, .. } => {
+            // The reason keeps a late rejection from looking like a repeat of the next run's.
+            let mut answer = json!({"run": run, "by": "chaos", "why": format!("run {run}")});
+            if let Some(value) = value {
+                answer["value"] = json!(value);
+            }
+            let verb = if value.is_some() { "approve" } else { "reject" };
+            (format!("/v1/graphs/{graph}/nodes/{node}/{verb}"), Some(answer))
+        }
         Call::Read { graph, stale: false } => (format!("/v1/graphs/{graph}"), None),
         Call::Read { graph, stale: true } => (format!("/v1/graphs/{graph}?consistency=stale"), None),
         Call::Decide { graph, node, fence, verdict, .. } => {

@@ -12,7 +12,7 @@ use tokio::time::sleep;
 
 use super::OperatorContext;
 use super::files::{bundle_digest, with_bundle};
-use crate::history::{Call, GraphSpec, NodeSpec, ScheduleEnd, ScheduleEvent, Skip, Tool, What};
+use crate::history::{Call, GraphSpec, NodeSpec, ScheduleEnd, ScheduleEvent, Skip, Tool, What, name_in};
 use crate::random::Random;
 
 const MAX_PAUSE_MS: u64 = 3_000;
@@ -32,6 +32,7 @@ pub(crate) struct ScheduleOperator<S> {
     every_ms: u64,
     overlap: &'static str,
     bundle: Option<usize>,
+    is_nested: bool,
 }
 
 impl<S: OperatorContext> ScheduleOperator<S> {
@@ -45,6 +46,7 @@ impl<S: OperatorContext> ScheduleOperator<S> {
             every_ms,
             overlap,
             bundle: None,
+            is_nested: false,
         }
     }
 
@@ -53,11 +55,20 @@ impl<S: OperatorContext> ScheduleOperator<S> {
         Self { bundle, ..self }
     }
 
+    /// If `is_nested`, the schedule's nodes run in a sub-graph, behind an `if` and an optional approval.
+    pub(crate) fn with_nesting(self, is_nested: bool) -> Self {
+        Self { is_nested, ..self }
+    }
+
     pub(crate) async fn work(mut self) {
         let _working = self.context.begin_work();
         self.record(ScheduleEvent::Applying { every_ms: self.every_ms, overlap: self.overlap.to_owned() });
-        self.context.write(What::Template { graph: self.template(0) });
-        // Applying fails while the cluster is unavailable or at feature level 1.
+        let mut graph = self.template(0);
+        for node in graph.nodes.iter_mut().filter(|_| self.is_nested) {
+            node.after.iter_mut().chain([&mut node.id]).for_each(|id| *id = name_in("sub", id));
+        }
+        self.context.write(What::Template { graph });
+        // Applying fails while the cluster is unavailable or at too low a feature level.
         while self.context.has_work() && self.apply().await.is_err() {
             sleep(RETRY_DELAY).await;
         }
@@ -75,6 +86,12 @@ impl<S: OperatorContext> ScheduleOperator<S> {
         let wait_ms = self.random.below(MAX_RUN_MS);
         let mut graph = self.template(wait_ms).document("");
         graph.as_object_mut().map(|graph| graph.remove("id"));
+        if self.is_nested {
+            graph = json!({"nodes": {
+                "ask": {"approval": {"prompt": "Start?"}, "optional": true},
+                "sub": {"if": "results.ask != 'never'", "graph": graph},
+            }});
+        }
         let document = json!({
             "every": format!("{}ms", self.every_ms),
             "overlap": self.overlap,

@@ -3,6 +3,7 @@
 //! One operator owns each workflow and retries it only after reading it, so every fence belongs to a known run.
 
 mod files;
+mod flow;
 
 use std::time::Duration;
 
@@ -14,9 +15,10 @@ use serde_json::Value;
 use tokio::time::sleep;
 
 use super::workflows::add_files;
-use super::{OperatorContext, workflow};
+use super::{FlowSetup, OperatorContext, workflow};
 use crate::history::{Call, InstanceEnd, RunEnd, What, Workflow, WorkflowEvent};
 use crate::random::Random;
+pub(crate) use flow::answer;
 
 const MAX_RUNS: u32 = 4;
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
@@ -30,11 +32,23 @@ pub(crate) struct WorkflowOperator<S> {
     graph: String,
     /// Whether new workflows have files.
     has_files: bool,
+    /// Set if new workflows use the features of level 3.
+    flows: Option<FlowSetup>,
+    /// Whether the operator has sent a pause, which may take effect at any later time.
+    has_paused: bool,
 }
 
 impl<S: OperatorContext> WorkflowOperator<S> {
     pub(crate) fn new(context: S, seed: u64) -> Self {
-        Self { client: context.client(), context, random: Random::new(seed), graph: String::new(), has_files: false }
+        Self {
+            client: context.client(),
+            context,
+            random: Random::new(seed),
+            graph: String::new(),
+            has_files: false,
+            flows: None,
+            has_paused: false,
+        }
     }
 
     /// Makes the operator submit workflows with files, download their outputs, and delete some of them.
@@ -53,7 +67,10 @@ impl<S: OperatorContext> WorkflowOperator<S> {
         while self.context.has_work() {
             submitted += 1;
             self.graph = format!("w{number}-{submitted}");
-            let mut spec = workflow(self.graph.clone(), &mut self.random);
+            let mut spec = match self.flows {
+                Some(setup) => self.draw_flow(setup).await,
+                None => workflow(self.graph.clone(), &mut self.random),
+            };
             if self.has_files {
                 add_files(&mut spec, &mut self.random);
             }
@@ -75,6 +92,9 @@ impl<S: OperatorContext> WorkflowOperator<S> {
     async fn follow(&mut self, spec: &Workflow, first: u32) -> Option<()> {
         let mut previous = None;
         for run in first..=MAX_RUNS {
+            if spec.flow.is_some() {
+                self.intervene(spec, run).await;
+            }
             if self.random.percent(15) {
                 sleep(Duration::from_millis(self.random.below(MAX_CANCEL_DELAY_MS))).await;
                 let _ = self.call(&Call::Cancel { graph: self.graph.clone() }).await; // the graph may have finished
@@ -90,11 +110,15 @@ impl<S: OperatorContext> WorkflowOperator<S> {
             if let Some(request) = &previous {
                 self.send(request).await; // resend the previous retry, whose run number must make it a no-op
             }
-            let from = self.random.pick(spec.steps.len()).filter(|_| self.random.percent(35));
+            let from = if spec.flow.is_some() {
+                self.draw_from(&end)
+            } else {
+                let position = self.random.pick(spec.steps.len()).filter(|_| self.random.percent(35));
+                position.map(|position| spec.steps[position].id.clone())
+            };
             if run == MAX_RUNS || (has_succeeded && from.is_none()) {
                 break;
             }
-            let from = from.map(|position| spec.steps[position].id.clone());
             previous = Some(self.retry(RetryRequest { run: Some(run), from, repeat_irrevocable: false }).await?);
         }
         if spec.bundle.is_some() {
@@ -187,6 +211,9 @@ impl<S: OperatorContext> WorkflowOperator<S> {
         if graph["nodes"]["needs_decision"] != 0 && graph["state"] != "running" {
             // Decide the unknown outcomes here, because the deciding client polls only running graphs.
             self.context.decide_all_in(&self.graph, &mut self.random).await;
+        }
+        if self.has_paused && graph["state"] == "paused" {
+            self.resume().await;
         }
         graph["finished_at"].as_str()?;
         let instances = self.instances().await?;

@@ -4,7 +4,7 @@ use antfarm_model::OnDeadline;
 use serde_json::json;
 
 use super::files::BUNDLES;
-use crate::history::{Items, Step, Tool, When, Workflow};
+use crate::history::{Action, Items, Step, StepFlow, Tool, When, Workflow};
 use crate::random::Random;
 
 /// The shortest relative deadline. A program takes 200 ms, so some deadlines are missed and others are met.
@@ -27,7 +27,7 @@ pub(crate) fn workflow(id: String, random: &mut Random) -> Workflow {
         steps.push(Step { tool, ..step("pay", &[choose(&["list", "each"], random)], random) });
     }
     for step in &mut steps {
-        step.deadline_ms = random.percent(15).then(|| MIN_DEADLINE_MS + random.below(DEADLINE_RANGE_MS));
+        step.deadline_ms = random.percent(15).then(|| deadline_ms(random));
     }
     let ids: Vec<String> = steps.iter().map(|step| step.id.clone()).collect();
     let some = |random: &mut Random| ids.iter().filter(|_| random.percent(35)).cloned().collect::<Vec<_>>();
@@ -41,18 +41,30 @@ pub(crate) fn workflow(id: String, random: &mut Random) -> Workflow {
         steps.push(Step { when: When::Always, after, input, ..step("clean", &[], random) });
     }
     let on_deadline = choose(&[OnDeadline::FailGraph, OnDeadline::SkipSuccessors, OnDeadline::Continue], random);
-    Workflow { id, fail_graph: random.percent(50), on_deadline, bundle: None, steps }
+    Workflow { id, fail_graph: random.percent(50), on_deadline, bundle: None, flow: None, steps }
 }
 
 /// Gives a workflow a bundle, inputs and outputs. Some of its guarded nodes become pure, so that attempts overlap.
 pub(super) fn add_files(workflow: &mut Workflow, random: &mut Random) {
     workflow.bundle = random.pick(BUNDLES);
-    for step in workflow.steps.iter_mut().filter(|step| step.tool == Tool::Work && random.percent(50)) {
-        step.tool = Tool::Compute;
+    make_some_pure(workflow, random);
+}
+
+fn make_some_pure(workflow: &mut Workflow, random: &mut Random) {
+    for step in &mut workflow.steps {
+        if let Some(Action::Graph(graph)) = &mut step.flow.action {
+            make_some_pure(graph, random);
+        } else if step.tool == Tool::Work && random.percent(50) {
+            step.tool = Tool::Compute;
+        }
     }
 }
 
-fn step(id: &str, after: &[&str], random: &mut Random) -> Step {
+pub(super) fn deadline_ms(random: &mut Random) -> u64 {
+    MIN_DEADLINE_MS + random.below(DEADLINE_RANGE_MS)
+}
+
+pub(super) fn step(id: &str, after: &[&str], random: &mut Random) -> Step {
     Step {
         id: id.to_owned(),
         tool: Tool::Work,
@@ -62,9 +74,10 @@ fn step(id: &str, after: &[&str], random: &mut Random) -> Step {
         for_each: None,
         failing_attempts: choose(&[0, 0, 0, 0, 0, 0, 1, 2], random),
         deadline_ms: None,
+        flow: StepFlow::default(),
     }
 }
 
-fn choose<T: Clone>(choices: &[T], random: &mut Random) -> T {
+pub(super) fn choose<T: Clone>(choices: &[T], random: &mut Random) -> T {
     choices[random.pick(choices.len()).unwrap_or(0)].clone()
 }

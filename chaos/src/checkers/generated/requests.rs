@@ -86,7 +86,11 @@ impl World {
         let id = match call {
             Call::Submit { graph } => &graph.id,
             Call::Conflict { graph } | Call::Cancel { graph } | Call::Read { graph, .. } => graph,
-            Call::SubmitWorkflow { .. } | Call::Retry { .. } | Call::Decide { .. } => {
+            Call::SubmitWorkflow { .. }
+            | Call::Retry { .. }
+            | Call::Decide { .. }
+            | Call::CancelWith { .. }
+            | Call::Answer { .. } => {
                 return Answer::Refused { status: 404 };
             }
         };

@@ -107,6 +107,24 @@ fn checkers_catch_mutations_of_histories_with_files() {
     }
 }
 
+#[test]
+fn checkers_catch_mutations_of_histories_with_flows() {
+    let mut missed: Vec<_> = super::flows::MUTANTS.iter().collect();
+    for evidence in (0..60).map(sim::history_with_flows) {
+        let violations = check_evidence(&evidence);
+        assert!(violations.is_empty(), "{violations:?}");
+        let history = History { records: evidence.records, ledger: evidence.ledger };
+        missed.retain(|mutant| {
+            let mut history = history.clone();
+            !(mutant.mutate)(&mut history, &mut Random::new(0)) || violates(history, mutant.property).is_err()
+        });
+        if missed.is_empty() {
+            break;
+        }
+    }
+    assert!(missed.is_empty(), "no checker found {:?}", missed.iter().map(|mutant| mutant.what).collect::<Vec<_>>());
+}
+
 /// The name of a record's kind, followed by the kind of its claim or step, if any: `disk voted`.
 fn kind(record: &Record) -> String {
     let what = serde_json::to_value(&record.what).expect("a record is plain JSON");

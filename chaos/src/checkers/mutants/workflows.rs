@@ -95,12 +95,12 @@ fn change_status(history: &mut History, random: &mut Random, is_wanted: fn(&Call
     })
 }
 
-fn change_start(history: &mut History, random: &mut Random, node: &str, change: fn(&mut Line)) -> bool {
+pub(super) fn change_start(history: &mut History, random: &mut Random, node: &str, change: fn(&mut Line)) -> bool {
     let start = history.any_line(random, |line| line.node == node && line.invocation.is_some());
     start.map(|start| change(&mut history.ledger[start])).is_some()
 }
 
-fn change_end(history: &mut History, random: &mut Random, change: fn(&mut RunEnd) -> bool) -> bool {
+pub(super) fn change_end(history: &mut History, random: &mut Random, change: fn(&mut RunEnd) -> bool) -> bool {
     history.change(random, |what| match what {
         What::Workflow { event: WorkflowEvent::Finished(end), .. } => change(end),
         _ => false,

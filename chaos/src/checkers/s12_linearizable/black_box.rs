@@ -38,6 +38,8 @@ enum Graph<'a> {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum GraphEnd<'a> {
     Runs,
+    /// The graph runs its clean-up, and can only end as cancelled.
+    CleansUp,
     /// The graph has ended without being cancelled, and no response has shown its state yet.
     Ended,
     /// The graph has this state until a retry. The flag is whether the graph has finished.
@@ -144,8 +146,8 @@ impl<'a> Graph<'a> {
             (Request::Submit | Request::SubmitOther, Self::Absent) => {
                 Some(Self::Present { own: request == Request::Submit, identity: None, run: 1, end: GraphEnd::Runs })
             }
-            (Request::Cancel, Self::Present { own, identity, run, end: GraphEnd::Runs }) => {
-                Some(Self::Present { own, identity, run, end: GraphEnd::Is(CANCELLED, false) })
+            (Request::Cancel { cleanup }, Self::Present { own, identity, run, end }) => {
+                Some(Self::Present { own, identity, run, end: end.cancelled(cleanup).filter(|new| *new != end)? })
             }
             (Request::Retry(retried), Self::Present { own, identity, run, .. }) if retried == run => {
                 Some(Self::Present { own, identity, run: run + 1, end: GraphEnd::Runs })
@@ -153,7 +155,7 @@ impl<'a> Graph<'a> {
             (
                 Request::Submit
                 | Request::SubmitOther
-                | Request::Cancel
+                | Request::Cancel { .. }
                 | Request::Retry(_)
                 | Request::Read
                 | Request::ReadStale,
@@ -173,7 +175,7 @@ impl<'a> Graph<'a> {
                 let own = match operation.request {
                     Request::Submit => true,
                     Request::SubmitOther => false,
-                    Request::Cancel | Request::Retry(_) | Request::Read | Request::ReadStale => return None,
+                    Request::Cancel { .. } | Request::Retry(_) | Request::Read | Request::ReadStale => return None,
                 };
                 Some(Self::Present { own, identity, run: 1, end: GraphEnd::Runs })
             }
@@ -186,7 +188,7 @@ impl<'a> Graph<'a> {
                     // The queen reads the graph's state after it looks up the id, so the state in a submission's
                     // response is not checked.
                     Request::Submit | Request::SubmitOther => end,
-                    Request::Cancel => end.cancelled()?,
+                    Request::Cancel { cleanup } => end.cancelled(cleanup)?,
                     Request::Retry(retried) if retried < run => end,
                     Request::Retry(retried) if retried == run => {
                         run += 1;
@@ -205,7 +207,7 @@ impl<'a> Graph<'a> {
             (Self::Present { own, identity, run, end }, Response::Conflict) => match operation.request {
                 Request::Submit => (!own).then_some(self),
                 Request::SubmitOther => own.then_some(self),
-                Request::Cancel => Some(Self::Present { own, identity, run, end: end.ended()? }),
+                Request::Cancel { .. } => Some(Self::Present { own, identity, run, end: end.ended()? }),
                 Request::Retry(_) | Request::Read | Request::ReadStale => None,
             },
             (Self::Absent | Self::Present { .. }, _) => None,
@@ -215,9 +217,10 @@ impl<'a> Graph<'a> {
 
 impl<'a> GraphEnd<'a> {
     /// The state after a successful cancellation; `None` if a cancellation cannot succeed in this state.
-    fn cancelled(self) -> Option<Self> {
+    fn cancelled(self, cleanup: bool) -> Option<Self> {
         match self {
-            Self::Runs => Some(Self::Is(CANCELLED, false)),
+            Self::Runs | Self::CleansUp if cleanup => Some(Self::CleansUp),
+            Self::Runs | Self::CleansUp => Some(Self::Is(CANCELLED, false)),
             Self::Is(CANCELLED, _) => Some(self),
             Self::Ended | Self::Is(..) => None,
         }
@@ -227,7 +230,7 @@ impl<'a> GraphEnd<'a> {
     fn ended(self) -> Option<Self> {
         match self {
             Self::Runs => Some(Self::Ended),
-            Self::Is(CANCELLED, _) => None,
+            Self::CleansUp | Self::Is(CANCELLED, _) => None,
             Self::Ended | Self::Is(..) => Some(self),
         }
     }
@@ -237,12 +240,13 @@ impl<'a> GraphEnd<'a> {
     fn shown(self, state: &'a str, finished: bool) -> Option<Self> {
         let runs = matches!(state, "running" | "paused");
         match self {
-            Self::Runs if runs && !finished => Some(self),
+            Self::Runs | Self::CleansUp if runs && !finished => Some(self),
+            Self::CleansUp if state == CANCELLED => Some(Self::Is(state, finished)),
             Self::Runs | Self::Ended if !runs && state != CANCELLED => Some(Self::Is(state, finished)),
             Self::Is(known, was_finished) if known == state && finished >= was_finished => {
                 Some(Self::Is(known, finished))
             }
-            Self::Runs | Self::Ended | Self::Is(..) => None,
+            Self::Runs | Self::CleansUp | Self::Ended | Self::Is(..) => None,
         }
     }
 }

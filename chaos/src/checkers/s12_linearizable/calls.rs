@@ -55,7 +55,10 @@ pub(super) enum Request {
     Submit,
     /// Submits a conflicting graph under the same id.
     SubmitOther,
-    Cancel,
+    /// With `cleanup`, the graph may keep running before it is cancelled.
+    Cancel {
+        cleanup: bool,
+    },
     /// Retries the run with this number.
     Retry(u32),
     Read,
@@ -92,10 +95,14 @@ pub(super) fn of(evidence: &Evidence) -> Calls<'_> {
             Call::SubmitWorkflow { workflow } => (workflow.id.as_str(), Request::Submit),
             Call::Retry { graph, run, .. } => (graph.as_str(), Request::Retry(*run)),
             Call::Conflict { graph } => (graph.as_str(), Request::SubmitOther),
-            Call::Cancel { graph } => (graph.as_str(), Request::Cancel),
+            Call::Cancel { graph } | Call::CancelWith { graph, .. } => {
+                let cleanup = evidence.cancellation(&op.call).is_some_and(|(_, cleanup)| cleanup);
+                (graph.as_str(), Request::Cancel { cleanup })
+            }
             Call::Read { graph, stale: false } => (graph.as_str(), Request::Read),
             Call::Read { graph, stale: true } => (graph.as_str(), Request::ReadStale),
-            Call::Decide { .. } => continue, // a decision affects a node; the model lets a graph end at any time
+            // These affect a node; the model lets a graph end at any time.
+            Call::Decide { .. } | Call::Answer { .. } => continue,
         };
         let response = response(evidence, op, request);
         let open = matches!(response, Response::Nothing { may_take_effect: true });

@@ -5,7 +5,7 @@
 //! if each response shows the state that the log gives its graph at that index.
 
 use super::calls::{Calls, Operation, Request, Response, is_scheduled};
-use crate::history::{Call, Evidence};
+use crate::history::{Call, Evidence, GraphSpec};
 
 /// A graph's changes in the log: the index, the new state, and whether it has finished.
 type Timeline<'a> = Vec<(u64, &'a str, bool)>;
@@ -40,17 +40,18 @@ pub(super) fn is_fully_covered(evidence: &Evidence, graph: &str, calls: &[Operat
         Response::NotFound | Response::Conflict | Response::Nothing { .. } => operation.known,
     });
     let last = last.max().unwrap_or(0);
-    let created = creation(evidence, &timeline(evidence, graph), calls);
+    let created = creation(evidence, graph, &timeline(evidence, graph), calls);
     created.is_some_and(|created| evidence.log.coverage.has_all(created, last))
 }
 
 /// The log index at which a graph was created. `None` if all readers may have missed that entry: after a gap, the first
-/// `running` event can also belong to a retry, or to the expansion of a workflow's `for_each`.
-fn creation(evidence: &Evidence, timeline: &Timeline<'_>, calls: &[Operation<'_>]) -> Option<u64> {
+/// `running` event can also belong to a retry, or to the expansion of a workflow's `for_each` or a sub-graph.
+fn creation(evidence: &Evidence, graph: &str, timeline: &Timeline<'_>, calls: &[Operation<'_>]) -> Option<u64> {
     let &(first, "running", false) = timeline.first()? else { return None };
     let is_workflow = calls.iter().any(|operation| matches!(operation.op.call, Call::SubmitWorkflow { .. }));
     let before_submission = calls.first().filter(|_| !is_scheduled(calls)).map_or(0, |call| call.known);
-    let is_ambiguous = is_workflow || is_retried(calls);
+    let is_nested = evidence.graphs.get(graph).is_some_and(GraphSpec::is_nested);
+    let is_ambiguous = is_workflow || is_nested || is_retried(calls);
     (!is_ambiguous || evidence.log.coverage.has_all(before_submission + 1, first)).then_some(first)
 }
 
@@ -58,7 +59,7 @@ fn creation(evidence: &Evidence, timeline: &Timeline<'_>, calls: &[Operation<'_>
 pub(super) fn check(evidence: &Evidence, graph: &str, calls: &[Operation<'_>]) -> Result<(), String> {
     one_graph_under_one_id(calls)?;
     let timeline = timeline(evidence, graph);
-    let Some(created) = creation(evidence, &timeline, calls) else { return Ok(()) };
+    let Some(created) = creation(evidence, graph, &timeline, calls) else { return Ok(()) };
     let is_retried = is_retried(calls);
     let has_other =
         calls.iter().any(|operation| operation.request == Request::SubmitOther && may_have_applied(operation));
@@ -66,7 +67,7 @@ pub(super) fn check(evidence: &Evidence, graph: &str, calls: &[Operation<'_>]) -
         Established { created, timeline: &timeline, evidence, refused: Refused::of(calls), has_other, is_retried };
     calls.iter().try_for_each(|operation| established.fits(operation))?;
     let cancelled = timeline.iter().filter(|(_, state, _)| *state == CANCELLED);
-    let cancelled = cancelled.map(|(index, ..)| (*index, Request::Cancel, usize::MAX));
+    let cancelled = cancelled.map(|(index, ..)| (*index, Request::Cancel { cleanup: false }, usize::MAX));
     let submitted = (!is_scheduled(calls)).then_some((created, Request::Submit, established.refused.exists_from));
     for (index, wanted, before) in cancelled.chain(submitted) {
         let might = |operation: &Operation<'_>| {
@@ -94,7 +95,11 @@ fn may_have_applied(operation: &Operation<'_>) -> bool {
 }
 
 fn is_kind(request: Request, wanted: Request) -> bool {
-    request == wanted || (wanted == Request::Submit && request == Request::SubmitOther)
+    request == wanted
+        || matches!(
+            (wanted, request),
+            (Request::Submit, Request::SubmitOther) | (Request::Cancel { .. }, Request::Cancel { .. })
+        )
 }
 
 /// Checks that all responses show the same graph, and that at most one reports it as new.
@@ -133,7 +138,8 @@ impl Refused {
     fn of(calls: &[Operation<'_>]) -> Self {
         let first = |is_cancel| {
             let refused = calls.iter().filter(|operation| {
-                operation.response == Response::Conflict && (operation.request == Request::Cancel) == is_cancel
+                operation.response == Response::Conflict
+                    && matches!(operation.request, Request::Cancel { .. }) == is_cancel
             });
             refused.map(|operation| operation.returned).min().unwrap_or(usize::MAX)
         };
@@ -163,7 +169,7 @@ impl Established<'_> {
             (_, Response::NotFound) => was_known.then(|| {
                 format!("it was not there; it was created at index {created}, which had already been observed")
             }),
-            (Request::Cancel, Response::Conflict) if !self.is_retried => {
+            (Request::Cancel { .. }, Response::Conflict) if !self.is_retried => {
                 let cancelled = self.timeline.iter().find(|(_, state, _)| *state == CANCELLED);
                 cancelled.map(|(index, ..)| format!("it had already finished; it was cancelled at index {index}"))
             }

@@ -7,7 +7,7 @@ use antfarm_scheduler::State;
 use tokio::time::timeout;
 
 use super::{Restorer, read, until};
-use crate::history::{Call, Items, Step, Tool, What, When, Workflow, WorkflowEvent};
+use crate::history::{Call, Items, Step, StepFlow, Tool, What, When, Workflow, WorkflowEvent};
 use crate::sim::workflows;
 use crate::work::RequestOutcome;
 
@@ -69,6 +69,7 @@ fn payroll(id: String, fail_graph: bool) -> Workflow {
         for_each: None,
         failing_attempts: 0,
         deadline_ms: None,
+        flow: StepFlow::default(),
     };
     let steps = vec![
         step("list", Tool::Work, &[]),
@@ -78,5 +79,5 @@ fn payroll(id: String, fail_graph: bool) -> Workflow {
         step("ship", Tool::Work, &["pay"]),
         Step { when: When::Failure, ..step("alert", Tool::Work, &["pay"]) },
     ];
-    Workflow { id, fail_graph, on_deadline: OnDeadline::default(), bundle: None, steps }
+    Workflow { id, fail_graph, on_deadline: OnDeadline::default(), bundle: None, flow: None, steps }
 }

@@ -4,7 +4,7 @@ use crate::random::Random;
 use crate::sim::client::ClientSettings;
 use crate::sim::harness::Harness;
 use crate::sim::plan::Plan;
-use crate::sim::{bursts, client, drills, files, limits, schedules, tokens, watch, workflows};
+use crate::sim::{bursts, client, drills, files, flows, limits, schedules, tokens, watch, workflows};
 
 /// The operators that check their own invariants at the end of a run.
 pub(in crate::sim) struct Operators {
@@ -27,6 +27,7 @@ impl Operators {
         clients.spawn(Box::pin(client::decide(harness.clone(), Random::new(random.next()))));
         workflows::start(harness, plan);
         files::start(harness, plan);
+        flows::start(harness, plan);
         schedules::start(harness, plan);
         limits::start(harness, plan);
         bursts::start(harness, plan);

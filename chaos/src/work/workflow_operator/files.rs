@@ -14,7 +14,10 @@ const DELETE_PERCENT: u64 = 60;
 impl<S: OperatorContext> WorkflowOperator<S> {
     /// Reads the outputs of each instance that has any. Gives up when the cluster or the store is unavailable.
     pub(super) async fn download_outputs(&mut self, spec: &Workflow, end: &RunEnd) {
-        for one in end.instances.iter().filter(|one| spec.step(&one.node).is_some_and(Step::has_outputs)) {
+        let children = spec.children();
+        let step = |node| spec.step(node).or_else(|| children.iter().find_map(|child| child.spec.step(node)));
+        let has_outputs = |step: &Step| step.has_outputs() && step.is_program();
+        for one in end.instances.iter().filter(|one| step(&one.node).is_some_and(has_outputs)) {
             let Some(fence) = end.results.get(&one.id).and_then(|result| result["fence"].as_u64()) else { continue };
             let (run, instance) = (end.run, one.id.clone());
             match download(self.context.client(), &spec.id, &instance).await {

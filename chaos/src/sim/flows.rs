@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use antfarm_client::Page;
-use antfarm_client::views::PendingKind;
+use antfarm_client::api::PendingKind;
 use antfarm_model::{TokenHash, TokenRole};
 use tokio::time::sleep;
 

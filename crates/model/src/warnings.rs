@@ -24,13 +24,10 @@ impl GraphDefinition {
     fn approval_warnings(&self) -> impl Iterator<Item = Fault> {
         let is_optional =
             |node: &&NodeDefinition| node.options.as_ref().is_some_and(|it| it.optional && it.approval().is_some());
-        let is_plain = |node: &&NodeDefinition| {
-            node.when == crate::When::Success
-                && node.for_each.is_none()
-                && node.options.as_ref().is_none_or(|it| it.condition.is_none())
-        };
+        let is_plain = |node: &&NodeDefinition| node.when == crate::When::Success && node.for_each.is_none();
         self.nodes.iter().filter(is_plain).filter_map(move |node| {
-let approval = &node.after.iter().filter_map(|of| self.nodes.get(of.node.0 as usize)).find(is_optional)?.id;
+let is_read = |of: &crate::Dependency| node.options.iter().flat_map(|it| it.sources()).any(|read| read == *of);
+let approval = &node.after.iter().find_map(|of| self.nodes.get(of.node.0 as usize).filter(is_optional).filter(|_| !is_read(of)))?.id;
 let message = format!("{approval} is optional, so this node also runs after a rejection; add if: results[\"{approval}\"] != null");
 Some(Fault { path: format!("nodes.{}.after", node.id), position: None, message })
 })

@@ -64,7 +64,7 @@ pub(crate) fn failure_counts(graph: &GraphView, flow: &GraphFlow) -> Vec<String>
         vec![(failed.saturating_sub(excused), "failed"), (expired.saturating_sub(excused), "expired")]
     };
     let own = own.into_iter().filter(|(count, _)| *count > 0).map(|(count, state)| format!("{count} {state}"));
-    let excused = [(flow.tolerated, "tolerated failure"), (flow.failed_parents, "incomplete sub-graph")];
+    let excused = [(flow.tolerated, "tolerated failure"), (flow.failed_parents, "unsuccessful sub-graph")];
     let excused = excused.into_iter().filter(|(count, _)| *count > 0);
     own.chain(excused.map(|(count, what)| words::count(count.into(), what))).collect()
 }

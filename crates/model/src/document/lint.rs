@@ -60,6 +60,12 @@ impl Warnings {
                 self.add(&Path::Key(path, "run"), run.position, Some(message));
             }
         }
+        if let Some((tree, text)) = node.field("if").and_then(|tree| Some((tree, string(tree)?)))
+            && let Ok(condition) = antfarm_condition::Condition::parse(text)
+        {
+            let warning = condition.results().iter().find_map(|name| scope.graph.null_result(name));
+            self.add(&Path::Key(path, "if"), tree.position, warning);
+        }
         let args_path = Path::Key(path, "args");
         match node.field("args") {
             Some(Tree { value: Value::Map(variables), .. }) if run.is_some() => {

@@ -165,6 +165,9 @@ impl<'a> Reader<'a> {
         } else {
             &["map"]
         };
+        if tag.original() == "!" && matches!(path, Path::Key(node, "if") if may_be_node(node)) {
+            self.refuse(path, position, || "YAML would drop the leading !; put the condition in quotes".to_owned());
+        }
         let name = tag.suffix_in_namespace(TAG_NAMESPACE);
         // A bare `!` tag only prevents a plain scalar from being resolved as a number, boolean or null.
         let found = supported.iter().find(|known| name.as_deref() == Some(known) || tag.original() == "!");
@@ -278,6 +281,15 @@ impl<'a> Reader<'a> {
                 return Ok((event, span));
             }
         }
+    }
+}
+
+/// Whether a path may lead to a node instead of into data.
+fn may_be_node(path: &Path<'_>) -> bool {
+    match path {
+        Path::Key(Path::Root | Path::Key(Path::Root, "graph"), "nodes") => true,
+        Path::Root | Path::Key(_, "args" | "params" | "for_each" | "requires" | "inputs") => false,
+        Path::Key(parent, _) | Path::Index(parent, _) => may_be_node(parent),
     }
 }
 

@@ -165,10 +165,25 @@ fn a_file_is_relative_to_the_one_that_names_it_and_its_errors_name_both() {
 fn a_node_that_ignores_an_optional_approval_gets_a_warning() {
     let graph = read(
         "{id: g, nodes: {ok: {approval: {prompt: x}, optional: true},
-        a: {tool: t, after: ok}, b: {tool: t, if: results.ok != null}}}",
+        a: {tool: t, after: ok, if: true}, b: {tool: t, if: results.ok != null}}}",
     );
     expect![[
         r#"nodes.a.after: ok is optional, so this node also runs after a rejection; add if: results["ok"] != null"#
     ]]
     .assert_eq(&lines(&graph.warnings(WallTime(0))));
+}
+
+#[test]
+fn yaml_cannot_drop_the_negation_of_a_condition() {
+    assert!(with_files("{id: g, nodes: {a: {tool: t, if: ! true}}}", &[]).is_err_and(|it| it.contains("leading !")));
+    assert_eq!(&*read("{id: g, nodes: {a: {tool: t, args: {if: ! x}}}}").nodes[0].args.json, r#"{"if":"x"}"#);
+}
+
+#[test]
+fn a_condition_on_a_result_that_is_always_null_gets_a_warning() {
+    for (node, count) in [("run: make", 1), ("graph: {nodes: {x: {tool: t}}}", 1), ("run: make, output: text", 0)] {
+        let text = format!("{{id: g, nodes: {{a: {{{node}}}, b: {{tool: t, if: results.a == null}}}}}}");
+        let read = document::read_graph_with_warnings(text.as_bytes(), &Limits::default(), &ReadOptions::default());
+        assert_eq!(lines(&read.expect("it is valid").1).matches("the result of a is null").count(), count, "{node}");
+    }
 }

@@ -59,7 +59,7 @@ impl Step<'_> {
             return; // the program's exit or an operator's decision sets the final state
         }
         self.set_equal(instances, InstanceState::Expired, None, |_| {});
-        match shape.policies(id.node).1 {
+        match self.state.graph(id.graph).map(|graph| graph.on_deadline(id.node)).unwrap_or_default() {
             _ if shape.options(id.node).optional => self.tolerate(instances),
             OnDeadline::FailGraph => self.fail_graph(&shape, id, GraphState::Expired),
             OnDeadline::SkipSuccessors => self.spawn(id.graph, [skip_task(&shape, id, false)]),

@@ -183,7 +183,7 @@ pub enum Refusal {
     #[error("at most {0} forager names can be revoked: rotate the CA to exclude more")]
     TooManyRevokedForagers(usize),
     /// Only a finished graph can be retried.
-    #[error("the graph has not finished: it still runs, or a node needs a decision; `antfarm graph show` shows which")]
+    #[error("the graph has not finished: it runs, or waits for a decision or an approval; see `antfarm graph show`")]
     GraphUnfinished,
     /// Cancelled attempts of the graph may still be running.
     #[error("cancelled attempts of the graph are still stopping: try again when they have ended")]
@@ -288,7 +288,7 @@ pub enum Refusal {
     #[error("the forager does not have the cluster's store")]
     NoStoreThere,
     /// The node has no `approval`.
-    #[error("the node has no approval; to resolve needs_decision, use `antfarm node decide`")]
+    #[error("the node has no approval; `antfarm node pending` lists the approvals and decisions that wait")]
     NotAnApproval,
     /// The approval names its tokens, and the request has none of them.
     #[error("only these tokens may answer this approval: {}", abbreviated_list(.0, .0.len()))]
@@ -304,9 +304,7 @@ pub enum Refusal {
         at: WallTime,
     },
     /// The approval has expired, was skipped or cancelled, or the answer is for another run.
-    #[error(
-        "the approval no longer takes this answer: it has ended or was retried; `antfarm node explain` shows which"
-    )]
+    #[error("the approval was skipped or cancelled, has expired, or is in a later run; see `antfarm node explain`")]
     ApprovalClosed,
     /// An approval with `for_each` cannot be answered before it has items.
     #[error("this approval has no items yet: answer each item once its for_each list is known")]

@@ -64,7 +64,7 @@ impl View<'_> {
         let mut skipped = None;
         for (of, needs_result) in shape.node(node)?.dependencies() {
             let count = self.graph.instance_count(of.node);
-            let continues = shape.policies(of.node).1 == OnDeadline::Continue;
+            let continues = shape.policies(of.node).1 == OnDeadline::Continue && !shape.has_guards(node);
             let is_filter = of.index.is_none() && !self.graph.is_declined(of.node);
             for index in of.index.map_or(0..count, |index| index..index + 1) {
                 let id = InstanceId { graph: self.id.graph, node: of.node, index };

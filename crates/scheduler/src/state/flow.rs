@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use antfarm_model::{Name, NodeNo, WallTime};
+use antfarm_model::{Name, NodeNo, OnDeadline, WallTime};
 use antfarm_planted::{Bug, planted};
 
 use super::{Child, GraphPhase, GraphRecord, Instance, InstanceState, Instances};
@@ -150,6 +150,14 @@ impl GraphRecord {
         let is_unconditional = self.shape.options(node).condition.as_ref().is_none_or(|condition| condition.uses_item);
         self.progress(node).is_some_and(|progress| progress.unresolved == 0)
             && (is_unconditional || self.condition(node) == ConditionState::Known(true))
+    }
+
+    /// What an expiry of the node does now. `continue` must not lead around a condition or an approval, which may also
+    /// be in a sub-graph or before the node.
+    pub(crate) fn on_deadline(&self, node: NodeNo) -> OnDeadline {
+        let (options, (_, policy)) = (self.shape.options(node), self.shape.policies(node));
+        let may_bypass = self.shape.has_guards(node) && (options.action.is_some() || !self.is_reached(node));
+        if policy == OnDeadline::Continue && may_bypass { OnDeadline::SkipSuccessors } else { policy }
     }
 
     /// Whether the node's deadline has passed and is in force.

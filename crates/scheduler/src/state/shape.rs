@@ -121,9 +121,7 @@ impl Shape {
     /// The failure policies of the graph or child that a node belongs to.
     pub(crate) fn policies(&self, node: NodeNo) -> (OnFailure, OnDeadline) {
         let (part, _) = self.locate(node);
-        // Nothing may follow an approval that was not given.
-        let is_guard = part.on_deadline == OnDeadline::Continue && self.options(node).approval().is_some();
-        (part.on_failure, if is_guard { OnDeadline::SkipSuccessors } else { part.on_deadline })
+        (part.on_failure, part.on_deadline)
     }
 
     /// The number of nodes. It includes the unused numbers of children that a retry has discarded.

@@ -20,7 +20,8 @@ const PAUSE: Duration = Duration::from_millis(200);
 
 /// Run a finished graph again, keeping what succeeded
 ///
-/// Reruns the nodes that failed, expired, were cancelled or were skipped, with all their retries. They keep their
+/// Reruns the nodes that failed or expired without being optional, and those that were cancelled or skipped, with all
+/// their retries. They keep their
 /// idempotency keys and get higher fencing tokens. Nodes with `when: failure` or `when: always` run again if something
 /// before them does.
 ///

@@ -141,6 +141,13 @@ impl<'t, 'p> Declarations<'t, 'p> {
 
     /// The "did you mean" suffix for an error about an unknown name. May be empty.
     pub(super) fn suggestion(&self, name: &str) -> String {
+        let outer = name
+            .split('.')
+            .next()
+            .filter(|outer| self.find(outer).is_some_and(|no| self.nodes[no.0 as usize].tree.field("graph").is_some()));
+        if let Some(outer) = outer {
+            return format!("; the nodes of a sub-graph cannot be named from outside, so use {}", quote(outer));
+        }
         let few = self.nodes.len() <= SUGGESTION_NODES;
         let meant = if few { suggestion::did_you_mean(name, self.by_name.keys().copied()) } else { String::new() };
         if meant.is_empty() && self.nesting.depth > 0 {

@@ -153,7 +153,7 @@ impl<'c, 't, 'p> Compiler<'c, 't, 'p> {
             node.tool = tool;
         }
         node.pin = fields.optional("pin", errors, |place, errors| name(place, names, errors));
-        let when = fields.optional("when", errors, |place, errors| place.one_of(&WHEN, errors));
+        let when = fields.optional("when", errors, read_when);
         node.when = when.map_or(When::Success, |when| when.unwrap_or(When::Always));
         node.for_each = fields
             .optional("for_each", errors, |place, errors| control::for_each(place, resolver, errors))
@@ -284,6 +284,15 @@ fn shared<T: Ord>(known: &mut BTreeSet<Arc<T>>, value: T) -> Arc<T> {
     let shared = known.get(&value).cloned().unwrap_or_else(|| Arc::new(value));
     known.insert(Arc::clone(&shared));
     shared
+}
+
+#[expect(clippy::option_option, reason = "the outer `None` is an error, as for every field")]
+fn read_when(place: Place<'_, '_>, errors: &mut Errors) -> Option<Option<When>> {
+    if matches!(&place.tree.value, Value::String(text) if text.contains(['.', '=', '<', '>'])) {
+        return place
+            .reject(errors, || "takes success, failure, always or none_failed; a condition goes in if".to_owned());
+    }
+    place.one_of(&WHEN, errors)
 }
 
 /// Reads a name of a tool or a forager.

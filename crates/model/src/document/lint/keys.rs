@@ -22,11 +22,7 @@ pub(super) fn warning(tree: &Tree<'_>, scope: &NodeScope<'_, '_>) -> Option<Stri
     let node = target.split(['#', '[']).next()?;
     let as_data = |advice: &str| format!("{} is passed on as data; {advice}", quote(&key.text));
     match &*key.text {
-        "$ref" => scope.graph.has_null_result(node).then(|| {
-            format!(
-                "the result of {node} is null, because its output goes to the log; give it output: text, lines or json"
-            )
-        }),
+        "$ref" => scope.graph.null_result(node),
         "$param" => scope.graph.params.is_empty().then(|| as_data(&format!("declare {} under params", quote(target)))),
         "$item" => (!scope.has_item).then(|| as_data("add for_each to the node")),
         "$failures" => (!scope.has_when).then(|| as_data("add when: failure to the node")),

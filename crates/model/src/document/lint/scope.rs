@@ -16,8 +16,8 @@ pub(super) struct Scope<'t> {
     pub(super) default_shell: Option<&'t Tree<'t>>,
     pub(super) speller: &'t Speller,
     nodes: &'t Tree<'t>,
-    /// For each node's name, whether its result is always null. Most graphs never need it.
-    is_null: OnceCell<BTreeMap<&'t str, bool>>,
+    /// For each node's name, why its result is always null, if it is. Most graphs never need it.
+    is_null: OnceCell<BTreeMap<&'t str, Option<&'static str>>>,
 }
 
 /// What one node can use.
@@ -66,17 +66,24 @@ impl<'t> Scope<'t> {
         self.nodes().contains_key(name)
     }
 
-    /// Whether the node has `run` but no `output`.
-    pub(super) fn has_null_result(&self, name: &str) -> bool {
-        self.nodes().get(name) == Some(&true)
+    /// A warning if the node has `run` but no `output`, or a sub-graph without `result`.
+    pub(super) fn null_result(&self, name: &str) -> Option<String> {
+        self.nodes().get(name)?.map(|why| format!("the result of {name} is null, because {why}"))
     }
 
-    fn nodes(&self) -> &BTreeMap<&'t str, bool> {
+    fn nodes(&self) -> &BTreeMap<&'t str, Option<&'static str>> {
         self.is_null.get_or_init(|| {
             let (mut keys, mut nodes) = (keys_of(Some(self.nodes)), Vec::new());
             for_each_child(self.nodes, &Path::Root, |node, _| {
                 let name = keys.next().or_else(|| string(node.field("id")?));
-                nodes.extend(name.map(|name| (name, node.field("run").is_some() && node.field("output").is_none())));
+                let why = match node.field("graph") {
+                    Some(graph) => {
+                        graph.field("result").is_none().then_some("its sub-graph has none; add result: {$ref: NODE}")
+                    }
+                    None => (node.field("run").is_some() && node.field("output").is_none())
+                        .then_some("its output goes to the log; give it output: text, lines or json"),
+                };
+                nodes.extend(name.map(|name| (name, why)));
             });
             nodes.into_iter().collect()
         })

@@ -27,6 +27,7 @@ pub(super) struct Lookups {
     /// The successors of optional nodes and of nodes that filter their items.
     lenient: Box<[NodeNo]>,
     has_gates: bool,
+    has_guards: bool,
 }
 
 impl Lookups {
@@ -60,11 +61,12 @@ impl Lookups {
             handlers: handlers(part).into_iter().collect(),
             lenient: lenient.into_iter().collect(),
             has_gates,
+            has_guards: part.options.values().any(|options| options.condition.is_some() || options.action.is_some()),
         }
     }
 
     pub(super) fn bytes(&self) -> usize {
-        let Self { schedule, pointed_into, listed, pins, handlers, lenient, has_gates: _ } = self;
+        let Self { schedule, pointed_into, listed, pins, handlers, lenient, .. } = self;
         let nodes: usize = [pointed_into, listed, handlers, lenient].map(|nodes| size_of_val(&**nodes)).iter().sum();
         nodes + size_of_val(&**schedule) + size_of_val(&**pins)
     }
@@ -110,6 +112,11 @@ impl Shape {
     /// Whether any node has `when`, `if` or `graph`, so that the graph has [gates](crate::state::Gate).
     pub(crate) fn has_conditions(&self) -> bool {
         self.root.lookups.has_gates
+    }
+
+    /// Whether the node's graph or child has an `if`, an approval or a sub-graph.
+    pub(crate) fn has_guards(&self, node: NodeNo) -> bool {
+        self.locate(node).0.lookups.has_guards
     }
 
     /// Whether the node has `when: always`.

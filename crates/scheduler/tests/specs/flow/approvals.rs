@@ -74,10 +74,14 @@ fn only_a_named_token_may_answer() {
 
 #[test]
 fn on_deadline_continue_does_not_bypass_an_approval() {
-    specify(
-        "on_deadline: continue, nodes: {ok: {approval: {prompt: x}, deadline: 1s}, ship: {tool: work, after: ok}}",
-        |p| {
-            assert_eq!(p.wait(1).states(), "expired: ok=expired ship=skipped");
-        },
-    );
+    let gates = [
+        "gate: {approval: {prompt: x}, deadline: 1s}",
+        "gate: {graph: {nodes: {ok: {approval: {prompt: x}, deadline: 1s}}}}",
+        "ok: {approval: {prompt: x}}, gate: {tool: work, after: ok, deadline: 1s}",
+    ];
+    for gate in gates {
+        specify(&format!("on_deadline: continue, nodes: {{{gate}, ship: {{tool: work, after: gate}}}}"), |p| {
+            assert!(p.wait(1).states().contains("gate=expired ship=skipped"), "{}", p.states());
+        });
+    }
 }

@@ -4,6 +4,7 @@ import { render } from "preact";
 import "uplot/dist/uPlot.min.css";
 import "./base.css";
 import "./views.css";
+import "./drawings.css";
 import { connect } from "./api/connection";
 import { App } from "./app";
 

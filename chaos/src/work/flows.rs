@@ -49,7 +49,7 @@ impl Draw<'_> {
         let mut each = Step { for_each: Some(items), ..self.effect("each", "list") };
         each.flow.action = self.random.percent(75).then(|| self.pipeline());
         each.flow.condition = match self.random.below(6) {
-            0 => Some(self.test_of("list")),
+            0 => Some(self.condition_on("list")),
             1 | 2 => Some(Condition::ItemIsNot(choose(&["a", "b"], self.random).into())),
             _ => None,
         };
@@ -59,7 +59,7 @@ impl Draw<'_> {
     /// A chain with an `if`, and its join.
     fn branch(&mut self) -> Vec<Step> {
         let (mut load, mut tell) = (self.effect("load", "list"), self.consumer("tell", "load"));
-        load.flow.condition = Some(self.test_of("list"));
+        load.flow.condition = Some(self.condition_on("list"));
         load.flow.action = self.random.percent(20).then(|| self.chain());
         tell.flow.condition = self.random.percent(20).then(|| Condition::IsNull("load".into()));
         let join = Step { when: When::NoneFailed, ..self.consumer("join", "tell") };
@@ -78,7 +78,7 @@ impl Draw<'_> {
             1 => middle.flow.condition = Some(Condition::GivenIsNot("b".into())),
             2 => middle.for_each = Some(Items::From("first".into())),
             3 => (middle.for_each, middle.flow.action) = (Some(self.literal(2)), Some(self.chain())),
-            4 => middle.flow.condition = Some(self.test_of("first")),
+            4 => middle.flow.condition = Some(self.condition_on("first")),
             _ => {}
         }
         let when = choose(&[When::Success, When::NoneFailed], self.random);
@@ -119,7 +119,7 @@ impl Draw<'_> {
         let token = self.setup.token.filter(|_| self.random.percent(60)).map(str::to_owned);
         ask.flow.action = Some(Action::Approval { token });
         ask.flow.optional = self.random.percent(25);
-        ask.flow.condition = self.random.percent(20).then(|| self.test_of(after));
+        ask.flow.condition = self.random.percent(20).then(|| self.condition_on(after));
         ask
     }
 
@@ -145,7 +145,7 @@ impl Draw<'_> {
         Step { failing_attempts: self.random.percent(10).into(), ..step(id, after, self.random) }
     }
 
-    fn test_of(&mut self, node: &str) -> Condition {
+    fn condition_on(&mut self, node: &str) -> Condition {
         if self.random.percent(70) { Condition::HasSeveral(node.into()) } else { Condition::StartsWithA(node.into()) }
     }
 

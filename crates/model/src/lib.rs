@@ -30,6 +30,7 @@ mod policies;
 mod program;
 mod protocol_level;
 mod render;
+mod resources;
 mod rfc3339;
 mod schedule;
 mod size;
@@ -68,6 +69,7 @@ pub use program::{
 };
 pub use protocol_level::ProtocolLevel;
 pub use render::{Referent, RenderError, Results, render};
+pub use resources::{Enforcement, InvalidResource, Resource, ResourceUsage, Resources};
 pub use rfc3339::InvalidTime;
 pub use schedule::{CatchUp, Overlap, Schedule, ScheduledTime, Timing};
 pub use size::{InvalidSize, Size};

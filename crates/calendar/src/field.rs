@@ -1,5 +1,7 @@
 //! The fields of a cron expression, with the spellings that the parser lacks: full names and ranges that wrap.
 
+use antfarm_model::MONTHS;
+
 /// One of the six fields.
 pub(crate) struct Field {
     pub(crate) name: &'static str,
@@ -21,20 +23,6 @@ pub(crate) struct Entry {
 }
 
 pub(crate) const WEEKDAYS: [&str; 7] = ["Sunday", "Monday", "Tuesday", "Wednesday", "Thursday", "Friday", "Saturday"];
-const MONTHS: [&str; 12] = [
-    "January",
-    "February",
-    "March",
-    "April",
-    "May",
-    "June",
-    "July",
-    "August",
-    "September",
-    "October",
-    "November",
-    "December",
-];
 
 pub(crate) const DAY: Field = Field { name: "day of month", range: "1-31", first: 1, size: 31, names: &[] };
 pub(crate) const FIELDS: [Field; 6] = [

@@ -9,8 +9,10 @@
 //! Unlike typed deserialization, it reports all errors, not only the first. Every reader checks its limits on bytes,
 //! values and depth before it allocates.
 
+mod bare_tags;
 mod bounds;
 mod compat;
+mod conditions;
 mod duplicates;
 mod errors;
 mod expansion;
@@ -34,6 +36,7 @@ mod schedule_file;
 mod suggestion;
 mod tool_limits;
 mod tree;
+mod written;
 mod yaml;
 mod yaml_merge;
 mod yaml_scalar;
@@ -52,6 +55,8 @@ pub use schedule_file::{NextTime, ScheduleFile};
 pub use suggestion::did_you_mean;
 pub use tool_limits::{MAX_LIMIT, tool_limits};
 pub use tree::{Key, Position, Tree, Value};
+#[doc(hidden)]
+pub use written::{Listed, WrittenNode, unknown_tools};
 
 /// The JSON Schema (draft 7) of a graph document, for editors. It accepts some graphs that [`graph_with`] rejects.
 pub const GRAPH_SCHEMA: &str = include_str!("../graph.schema.json");

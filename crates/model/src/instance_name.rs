@@ -27,6 +27,18 @@ pub enum InvalidInstanceName {
     Index,
 }
 
+impl InstanceName {
+    /// Like `parse`, but also accepts `each[0].go` for `each.0.go`, a node in the sub-graph of `each[0]`.
+    #[doc(hidden)]
+    pub fn with_parents(text: &str) -> Result<Self, InvalidInstanceName> {
+        let dotted = |part: &str| match part.strip_suffix('.').map(str::parse) {
+            Some(Ok(Self { node, index: Some(index) })) => format!("{node}.{index}."),
+            _ => part.to_owned(),
+        };
+        text.split_inclusive("].").map(dotted).collect::<String>().parse()
+    }
+}
+
 impl FromStr for InstanceName {
     type Err = InvalidInstanceName;
 

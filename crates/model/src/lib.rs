@@ -71,6 +71,8 @@ pub use protocol_level::ProtocolLevel;
 pub use render::{Referent, RenderError, Results, render};
 pub use resources::{Enforcement, InvalidResource, Resource, ResourceUsage, Resources};
 pub use rfc3339::InvalidTime;
+#[doc(hidden)]
+pub use rfc3339::MONTHS;
 pub use schedule::{CatchUp, Overlap, Schedule, ScheduledTime, Timing};
 pub use size::{InvalidSize, Size};
 pub use soundness::Unsound;

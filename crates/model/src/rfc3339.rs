@@ -48,7 +48,8 @@ const LONGEST_QUOTE: usize = 64;
 
 const EXAMPLE: &str = "2026-12-01T06:00:00Z";
 
-const MONTHS: [&str; 12] = [
+/// The names of the months, from January.
+pub const MONTHS: [&str; 12] = [
     "January",
     "February",
     "March",

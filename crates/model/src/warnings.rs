@@ -1,6 +1,8 @@
 //! Warnings about a valid graph: deadlines that its own timeouts could make it miss.
 
-use crate::{Fault, GraphDefinition, NodeDefinition, Span, WallTime};
+use std::collections::BTreeMap;
+
+use crate::{Dependency, Fault, GraphDefinition, NodeDefinition, NodeNo, Span, WallTime, When};
 
 impl GraphDefinition {
     /// The maximum number of warnings reported for one graph.
@@ -22,15 +24,19 @@ impl GraphDefinition {
 
     /// Finds the nodes that follow an optional approval without looking at its answer.
     fn approval_warnings(&self) -> impl Iterator<Item = Fault> {
-        let is_optional =
-            |node: &&NodeDefinition| node.options.as_ref().is_some_and(|it| it.optional && it.approval().is_some());
-        let is_plain = |node: &&NodeDefinition| node.when == crate::When::Success && node.for_each.is_none();
+        let numbered = (0..).map(NodeNo).zip(&self.nodes);
+        let optional: BTreeMap<_, _> = numbered.filter(|(_, node)| node.tolerates_rejection()).collect();
+        let is_plain = |node: &&NodeDefinition| node.when == When::Success && node.for_each.is_none();
         self.nodes.iter().filter(is_plain).filter_map(move |node| {
-let is_read = |of: &crate::Dependency| node.options.iter().flat_map(|it| it.sources()).any(|read| read == *of);
-let approval = &node.after.iter().find_map(|of| self.nodes.get(of.node.0 as usize).filter(is_optional).filter(|_| !is_read(of)))?.id;
-let message = format!("{approval} is optional, so this node also runs after a rejection; add if: results[\"{approval}\"] != null");
-Some(Fault { path: format!("nodes.{}.after", node.id), position: None, message })
-})
+            let is_read = |of: &Dependency| node.options.iter().flat_map(|it| it.sources()).any(|read| read == *of);
+            let before = node.after.iter().find_map(|of| optional.get(&of.node).filter(|_| !is_read(of)))?;
+            let (id, advice) =
+                (&before.id, before.sub_graph().map_or("; add", |_| " in its sub-graph; give that a result, and add"));
+            let message = format!(
+                "{id} is optional, so this node also runs after a rejection{advice} if: results[\"{id}\"] != null"
+            );
+            Some(Fault { path: format!("nodes.{}.after", node.id), position: None, message })
+        })
     }
 
     fn deadline_warnings(&self, now: WallTime) -> Vec<Fault> {
@@ -47,6 +53,16 @@ Some(Fault { path: format!("nodes.{}.after", node.id), position: None, message }
 }
 
 impl NodeDefinition {
+    /// Whether the node is optional, and either is an approval or has one in its sub-graph.
+    fn tolerates_rejection(&self) -> bool {
+        let Some(options) = self.options.as_ref().filter(|options| options.optional) else { return false };
+        let mut asks = options.approval().is_some();
+        if let Some(graph) = options.sub_graph() {
+            graph.for_each_node(|node| asks |= node.is_required_approval());
+        }
+        asks
+    }
+
     fn deadline_from(&self, submitted_at: WallTime) -> Option<WallTime> {
         self.relative_deadline.map(|span| submitted_at.plus(span)).or(self.deadline)
     }

@@ -2,6 +2,7 @@
 
 mod write;
 
+use super::conditions::Conditions;
 use super::errors::Errors;
 use super::graph::{Bundle, compile, read_graph};
 use super::{Format, NextTime, ReadOptions, ScheduleFile, Tree, expansion};
@@ -31,12 +32,14 @@ pub fn parse_ndjson_graph(bytes: &[u8], limits: &Limits) -> Result<Graph, Vec<Fa
 
 /// Compiles and validates an already parsed graph, using the default value of each parameter.
 pub fn graph_from_tree(tree: &Tree<'_>, limits: &Limits) -> Result<Graph, Vec<Fault>> {
-    let options = ReadOptions::default();
+    let (options, conditions) = (ReadOptions::default(), &Conditions::default());
     let (mut tree, mut errors) = (tree.clone(), Errors::default());
-    if !expansion::apply(&mut tree, limits, &options, &mut errors) {
+    if !expansion::apply(&mut tree, limits, &options, conditions, &mut errors) {
         return Err(errors.finish());
     }
-    compile(&tree, limits, Bundle::Submitted(None), errors).and_then(GraphDefinition::into_workflow).and_then(plain)
+    compile(&tree, limits, Bundle::Submitted(None), conditions, errors)
+        .and_then(GraphDefinition::into_workflow)
+        .and_then(plain)
 }
 
 /// Converts to a [`Graph`]. Fails if that would drop `for_each`, `when`, `requires`, `max_parallel` or a relative time.

@@ -13,6 +13,7 @@ use sha2::{Digest, Sha256};
 use crate::{Limits, Name};
 
 use super::bounds::Bounds;
+use super::conditions::Conditions;
 use super::errors::Errors;
 use super::graph::run::is_code_variable;
 use super::params::Params;
@@ -28,7 +29,13 @@ const FIXED_FIELDS: [&str; 4] = ["id", "tool", "run", "pin"];
 
 /// Expands a graph's tree in place. Returns `false` if expansion reported an error, and the tree should then not be
 /// compiled.
-pub(super) fn apply<'a>(tree: &mut Tree<'a>, limits: &Limits, options: &'a ReadOptions, errors: &mut Errors) -> bool {
+pub(super) fn apply<'a>(
+    tree: &mut Tree<'a>,
+    limits: &Limits,
+    options: &'a ReadOptions,
+    conditions: &Conditions,
+    errors: &mut Errors,
+) -> bool {
     let position = tree.position;
     let Value::Map(entries) = &mut tree.value else { return true };
     let errors_before = errors.count();
@@ -41,7 +48,7 @@ pub(super) fn apply<'a>(tree: &mut Tree<'a>, limits: &Limits, options: &'a ReadO
     let declared = entries.iter().position(|(key, _)| key.text == "params").map(|index| entries.remove(index).1);
     let has_params = declared.is_some();
     let params = Params::read(declared, &options.params, limits, errors);
-    let mut expander = Expander { params: &params, bounds: Some(Bounds::new(limits)), errors };
+    let mut expander = Expander { params: &params, bounds: Some(Bounds::new(limits)), conditions, errors };
     for (key, value) in entries {
         let path = Path::Key(&Path::Root, &key.text);
         match &*key.text {
@@ -59,9 +66,10 @@ pub(super) fn apply_to_child<'a>(
     entries: &mut [(Key<'a>, Tree<'a>)],
     params: &Params<'a>,
     bounds: Option<Bounds>,
+    conditions: &Conditions,
     errors: &mut Errors,
 ) -> Option<Bounds> {
-    let mut expander = Expander { params, bounds, errors };
+    let mut expander = Expander { params, bounds, conditions, errors };
     for (key, value) in entries {
         let path = Path::Key(&Path::Root, &key.text);
         if key.text == "nodes" { expander.nodes(value, &path) } else { expander.value(value, &path, 1) }
@@ -73,6 +81,7 @@ struct Expander<'e, 'a> {
     params: &'e Params<'a>,
     /// The remaining expansion budget. It becomes `None` when exceeded, so that the error is reported only once.
     bounds: Option<Bounds>,
+    conditions: &'e Conditions,
     errors: &'e mut Errors,
 }
 
@@ -206,7 +215,12 @@ impl<'a> Expander<'_, 'a> {
                 Value::String(value) => filled.push_str(value),
                 Value::Number(_) | Value::Bool(_) => param.tree.write_json(&mut filled),
                 value @ (Value::Null | Value::List(_) | Value::Map(_)) => self.errors.add(path, position, || {
-                    format!("{} cannot be part of a string; write {{$param: NAME}} for the whole value", value.kind())
+                    let name = text[done..][range.clone()].trim_matches(['{', '}', ' ']);
+                    format!(
+                        "{} cannot be part of a string, but is the value of the parameter {name:.64}; write \
+                         {{$param: {name:.64}}} for the whole value",
+                        value.kind()
+                    )
                 }),
             }
             done += range.end;

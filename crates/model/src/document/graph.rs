@@ -11,16 +11,18 @@ mod declared;
 pub(super) mod files;
 mod inputs;
 mod node;
-mod options;
+pub(super) mod options;
 mod reference;
-mod requires;
+pub(super) mod requires;
 pub(super) mod run;
 mod shell;
 mod sub_graph;
 
 use std::cell::Cell;
 
+use super::bare_tags::BareTags;
 use super::bounds::Bounds;
+use super::conditions::Conditions;
 use super::errors::Errors;
 use super::fields::Fields;
 use super::path::Path;
@@ -45,8 +47,9 @@ pub const MAX_RETRIES: u32 = 1_000;
 /// Reads a graph: parses, expands, compiles and validates it. Does not check that the graph's tools exist.
 #[doc(hidden)]
 pub fn read_graph(bytes: &[u8], limits: &Limits, options: &ReadOptions) -> Result<GraphDefinition, Vec<Fault>> {
-    let (tree, errors) = expanded(bytes, limits, options, |_| ())?;
-    compile(&tree, limits, Bundle::Submitted(options.bundle), errors)
+    let conditions = &Conditions::default();
+    let (tree, errors) = expanded(bytes, limits, options, conditions, |_, _| ())?;
+    compile(&tree, limits, Bundle::Submitted(options.bundle), conditions, errors)
         .map_err(|errors| options.includes.locate_all(errors))
 }
 
@@ -58,17 +61,26 @@ pub fn read_graph_with_warnings(
     limits: &Limits,
     options: &ReadOptions,
 ) -> Result<(GraphDefinition, Vec<Fault>), Vec<Fault>> {
-    let mut warnings = Vec::new();
-    let (tree, errors) = expanded(bytes, limits, options, |written| warnings = lint::warnings(written, &[]))?;
+    let (mut warnings, conditions) = (Vec::new(), &Conditions::default());
+    let (tree, errors) = expanded(bytes, limits, options, conditions, |written, tags| {
+        warnings = lint::warnings(written, &[], tags, conditions);
+    })?;
     let locate = |errors| options.includes.locate_all(errors);
-    Ok((compile(&tree, limits, Bundle::Submitted(options.bundle), errors).map_err(locate)?, locate(warnings)))
+    Ok((
+        compile(&tree, limits, Bundle::Submitted(options.bundle), conditions, errors).map_err(locate)?,
+        locate(warnings),
+    ))
 }
 
 /// Returns the tree that [`graph_with`](super::graph_with) compiles, with aliases, parameters and the id resolved.
 /// Serializing this tree as JSON and reading it without options yields the same graph.
 pub fn expand<'a>(bytes: &'a [u8], limits: &Limits, options: &'a ReadOptions) -> Result<Tree<'a>, Vec<Fault>> {
-    let (tree, errors) = expanded(bytes, limits, options, |_| ())?;
-    if errors.is_empty() { Ok(options.includes.flatten(tree)) } else { Err(errors.finish()) }
+    let (tree, errors) = expanded(bytes, limits, options, &Conditions::default(), |_, _| ())?;
+    if errors.is_empty() {
+        Ok(options.includes.flatten(tree))
+    } else {
+        Err(options.includes.locate_all(errors.finish()))
+    }
 }
 
 /// The expanded tree, with the errors that do not prevent compiling it. `inspect` sees the tree as written.
@@ -76,13 +88,16 @@ fn expanded<'a>(
     bytes: &'a [u8],
     limits: &Limits,
     options: &'a ReadOptions,
-    inspect: impl FnOnce(&Tree<'a>),
+    conditions: &Conditions,
+    inspect: impl FnOnce(&Tree<'a>, &BareTags),
 ) -> Result<(Tree<'a>, Errors), Vec<Fault>> {
-    let read::Parsed { mut tree, mut errors, is_faithful } =
+    let read::Parsed { mut tree, mut errors, is_faithful, mut tags } =
         read::read(bytes, limits, options.format).map_err(|error| vec![error])?;
     options.includes.insert_into(&mut tree).map_err(|errors| options.includes.locate_all(errors))?;
-    inspect(&tree);
-    if is_faithful && expansion::apply(&mut tree, limits, options, &mut errors) {
+    tags.0.extend(&options.includes.tags.0);
+    tags.refuse_in_conditions(&tree, &mut errors);
+    inspect(&tree, &tags);
+    if is_faithful && expansion::apply(&mut tree, limits, options, conditions, &mut errors) {
         Ok((tree, errors))
     } else {
         Err(options.includes.locate_all(errors.finish()))
@@ -114,6 +129,7 @@ pub(super) fn compile(
     tree: &Tree<'_>,
     limits: &Limits,
     bundle: Bundle,
+    conditions: &Conditions,
     mut errors: Errors,
 ) -> Result<GraphDefinition, Vec<Fault>> {
     let budget = Cell::new(Some(Bounds::new(limits)));
@@ -121,7 +137,7 @@ pub(super) fn compile(
         tree,
         limits,
         bundle,
-        Nesting { depth: 0, prefix_len: 0, imports: &[], budget: &budget },
+        Nesting { depth: 0, prefix_len: 0, imports: &[], budget: &budget, conditions },
         &mut errors,
     );
     // A submitted graph may have a `result`, so that a sub-graph's file also runs by itself.

@@ -3,6 +3,7 @@
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
+use super::bare_tags::BareTags;
 use super::bounds::{Bounds, Extent};
 use super::quote::quote;
 use super::{Format, Key, Position, Tree, Value, read};
@@ -21,6 +22,7 @@ pub struct Includes {
     graphs: BTreeMap<Position, Tree<'static>>,
     /// By the number before its first line: each file's path, and where it is named.
     files: BTreeMap<u32, (String, Position)>,
+    pub(super) tags: BareTags,
     bytes: u32,
     errors: Vec<Fault>,
 }
@@ -119,8 +121,9 @@ impl Loader<'_, '_> {
         let shift = |(line, column): Position| (before + line, column);
         let format = path.rsplit_once('.').map_or(Format::Detect, |(_, extension)| Format::of_extension(extension));
         let shifted = |error: Fault| Fault { position: Some(shift(error.position.unwrap_or((1, 1)))), ..error };
-        let tree = read::parse_as(&bytes, self.limits, format)
+        let (tree, tags) = read::parse_with_tags(&bytes, self.limits, format)
             .map_err(|errors| errors.into_iter().map(shifted).collect::<Vec<_>>())?;
+        self.includes.tags.0.extend(tags.0.into_iter().map(shift));
         if !matches!(tree.value, Value::Map(_)) {
             return Err(error(format!("{} must hold a graph, not {}", quote(&path), tree.value.kind())));
         }

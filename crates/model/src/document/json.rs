@@ -2,6 +2,7 @@
 
 use std::borrow::Cow;
 
+use super::bare_tags::BareTags;
 use super::bounds::{self, Bounds};
 use super::errors::Errors;
 use super::path::Path;
@@ -22,7 +23,7 @@ pub(super) enum Dialect {
 pub(super) fn read(text: &str, mut bounds: Bounds, dialect: Dialect) -> Result<Parsed<'_>, ParseError> {
     let mut errors = Errors::default();
     let tree = read_value(text, dialect, &Path::Root, 0, 1, &mut bounds, &mut errors)?;
-    Ok(Parsed { tree, errors, is_faithful: true })
+    Ok(Parsed { tree, errors, is_faithful: true, tags: BareTags::default() })
 }
 
 /// Reads one JSON value that may be part of a larger document: at `path`, `depth` levels deep, on line `line`.

@@ -9,37 +9,43 @@ mod scope;
 mod script;
 mod templates;
 
+use super::bare_tags::BareTags;
+use super::conditions::Conditions;
 use super::errors::Errors;
 use super::graph::run::is_code_variable;
 use super::path::Path;
 use super::{Position, Tree, Value, literal};
 use crate::{Fault, GraphDefinition};
-use scope::{NodeScope, Scope, Speller};
+use scope::{NodeScope, Parent, Scope, Speller};
 use templates::Site;
 
 /// The fields of a node, other than `args`, that hold free text or references.
-const DATA_FIELDS: [&str; 2] = ["for_each", "approval"];
+const DATA_FIELDS: [(&str, Site); 2] = [("for_each", Site::Value), ("approval", Site::Prompt)];
 
 /// Returns the first warnings about `graph`. `implied` names the parameters that it gets without declaring them.
-pub(super) fn warnings(graph: &Tree<'_>, implied: &[&str]) -> Vec<Fault> {
-    let mut warnings = Warnings(Errors::default());
+pub(super) fn warnings(graph: &Tree<'_>, implied: &[&str], tags: &BareTags, conditions: &Conditions) -> Vec<Fault> {
+    let mut warnings = Warnings { found: Errors::default(), tags, conditions };
     warnings.graph(graph, &Path::Root, implied, None, &Speller::default());
-    warnings.0.finish()
+    warnings.found.finish()
 }
 
-struct Warnings(Errors);
+struct Warnings<'w> {
+    found: Errors,
+    tags: &'w BareTags,
+    conditions: &'w Conditions,
+}
 
-impl Warnings {
+impl Warnings<'_> {
     fn graph(
         &mut self,
         graph: &Tree<'_>,
         path: &Path<'_>,
         implied: &[&str],
-        shell: Option<&Tree<'_>>,
+        parent: Option<Parent<'_>>,
         speller: &Speller,
     ) {
         let Some(nodes) = graph.field("nodes") else { return };
-        let scope = Scope::new(graph, nodes, implied, shell, speller);
+        let scope = Scope::new(graph, nodes, implied, parent, speller);
         for_each_child(nodes, &Path::Key(path, "nodes"), |node, path| {
             if self.is_full() {
                 return;
@@ -47,23 +53,25 @@ impl Warnings {
             self.node(node, path, &scope.in_node(node));
             if let Some(child) = node.field("graph") {
                 let args: Vec<&str> = keys_of(node.field("args")).collect();
-                self.graph(child, &Path::Key(path, "graph"), &args, scope.default_shell, speller);
+                self.graph(child, &Path::Key(path, "graph"), &args, Some(scope.as_parent(node)), speller);
             }
         });
     }
 
     fn node(&mut self, node: &Tree<'_>, path: &Path<'_>, scope: &NodeScope<'_, '_>) {
         let run = node.field("run");
-        if let Some((run, text)) = run.zip(run.and_then(string)) {
+        if let Some((run, text)) = run.zip(run.and_then(Tree::as_str)) {
+            let dropped = "YAML drops the leading !, so the status is not negated; put the command in quotes";
+            self.add(&Path::Key(path, "run"), run.position, self.tags.contains(run).then(|| dropped.to_owned()));
             let template = templates::warning(text, Site::Command, scope);
             for message in command::warnings(text, node, scope).into_iter().chain(template) {
                 self.add(&Path::Key(path, "run"), run.position, Some(message));
             }
         }
-        if let Some((tree, text)) = node.field("if").and_then(|tree| Some((tree, string(tree)?)))
-            && let Ok(condition) = antfarm_condition::Condition::parse(text)
+        if let Some((tree, text)) = node.field("if").and_then(|tree| Some((tree, tree.as_str()?)))
+            && let Ok(uses) = self.conditions.uses(text)
         {
-            let warning = condition.results().iter().find_map(|name| scope.graph.null_result(name));
+            let warning = uses.results.iter().find_map(|(name, _)| scope.graph.null_result(name));
             self.add(&Path::Key(path, "if"), tree.position, warning);
         }
         let args_path = Path::Key(path, "args");
@@ -72,7 +80,7 @@ impl Warnings {
                 for (name, value) in variables {
                     let path = Path::Key(&args_path, &name.text);
                     let site = if is_code_variable(&name.text) { Site::CodeVariable } else { Site::Value };
-                    let unexpanded = string(value).and_then(|text| command::unexpanded(&name.text, text));
+                    let unexpanded = value.as_str().and_then(|text| command::unexpanded(&name.text, text));
                     self.add(&path, value.position, unexpanded);
                     self.value(value, &path, site, scope);
                 }
@@ -80,8 +88,10 @@ impl Warnings {
             Some(args) => self.value(args, &args_path, Site::Value, scope),
             None => {}
         }
-        for (field, value) in DATA_FIELDS.into_iter().filter_map(|field| Some((field, node.field(field)?))) {
-            self.value(value, &Path::Key(path, field), Site::Value, scope);
+        for (field, site) in DATA_FIELDS {
+            if let Some(value) = node.field(field) {
+                self.value(value, &Path::Key(path, field), site, scope);
+            }
         }
     }
 
@@ -90,7 +100,7 @@ impl Warnings {
             return;
         }
         self.add(path, tree.position, keys::warning(tree, scope));
-        self.add(path, tree.position, string(tree).and_then(|text| templates::warning(text, site, scope)));
+        self.add(path, tree.position, tree.as_str().and_then(|text| templates::warning(text, site, scope)));
         if let Value::Map(entries) = &tree.value {
             for (key, _) in entries {
                 self.add(path, key.position, templates::warning(&key.text, Site::Key, scope));
@@ -101,12 +111,12 @@ impl Warnings {
 
     fn add(&mut self, path: &Path<'_>, position: Position, message: Option<String>) {
         if let Some(message) = message.filter(|_| !self.is_full()) {
-            self.0.add(path, position, || message);
+            self.found.add(path, position, || message);
         }
     }
 
     fn is_full(&self) -> bool {
-        self.0.count() >= GraphDefinition::MAX_WARNINGS
+        self.found.count() >= GraphDefinition::MAX_WARNINGS
     }
 }
 
@@ -121,8 +131,4 @@ fn for_each_child<'t>(tree: &'t Tree<'t>, path: &Path<'_>, mut visit: impl FnMut
 fn keys_of<'t>(map: Option<&'t Tree<'t>>) -> impl Iterator<Item = &'t str> {
     let entries = if let Some(Tree { value: Value::Map(entries), .. }) = map { entries.as_slice() } else { &[] };
     entries.iter().map(|(key, _)| &*key.text)
-}
-
-fn string<'t>(tree: &'t Tree<'_>) -> Option<&'t str> {
-    if let Value::String(text) = &tree.value { Some(text) } else { None }
 }

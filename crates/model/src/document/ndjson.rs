@@ -4,6 +4,7 @@ use std::borrow::Cow;
 
 use crate::{Fault, Limits};
 
+use super::bare_tags::BareTags;
 use super::bounds::{self, Bounds};
 use super::errors::Errors;
 use super::path::Path;
@@ -47,7 +48,7 @@ pub(super) fn read<'a>(bytes: &'a [u8], limits: &Limits) -> Result<Parsed<'a>, F
     let key = Key { text: Cow::Borrowed("nodes"), position };
     entries.push((key, Tree { value: Value::List(nodes), position }));
     let tree = Tree { value: Value::Map(entries), position: (1, 1) };
-    Ok(Parsed { tree, errors: reader.errors, is_faithful: reader.is_faithful })
+    Ok(Parsed { tree, errors: reader.errors, is_faithful: reader.is_faithful, tags: BareTags::default() })
 }
 
 struct Reader {

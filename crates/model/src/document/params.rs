@@ -30,7 +30,10 @@ pub(super) const STAND_IN: &str = "param-";
 
 /// The parameters of one submission. A parameter is `None` if an error was reported for its declaration or value.
 #[derive(Default)]
-pub(super) struct Params<'a>(BTreeMap<Cow<'a, str>, Option<Param<'a>>>);
+pub(super) struct Params<'a> {
+    values: BTreeMap<Cow<'a, str>, Option<Param<'a>>>,
+    is_child: bool,
+}
 
 /// The value of a parameter, escaped so that it is read as data.
 pub(super) struct Param<'a> {
@@ -78,13 +81,13 @@ impl<'a> Params<'a> {
                     }
                     let tree = Tree { position: key.position, ..tree };
                     let param = value(&key.text, tree, given.get(&*key.text), limits, errors).map(Param::new);
-                    params.0.insert(key.text, param);
+                    params.values.insert(key.text, param);
                 }
             }
             Some(tree) => Place { tree: &tree, path: &PATH }.wrong_type(errors, "a map from name to default value"),
             None => {}
         }
-        for name in given.keys().filter(|name| !params.0.contains_key(name.as_str())) {
+        for name in given.keys().filter(|name| !params.values.contains_key(name.as_str())) {
             errors.add(&PATH, position, || format!("a value was given, but {}", params.unknown(name)));
         }
         params
@@ -97,7 +100,8 @@ impl<'a> Params<'a> {
         args: Vec<(Key<'a>, Option<Tree<'a>>)>,
         errors: &mut Errors,
     ) -> Self {
-        let (mut params, mut types, mut required) = (Self::default(), BTreeMap::new(), Vec::new());
+        let (mut params, mut types, mut required) =
+            (Self { is_child: true, ..Self::default() }, BTreeMap::new(), Vec::new());
         let entries = match declared {
             Some(Tree { value: Value::Map(entries), .. }) => entries.as_slice(),
             Some(tree) => {
@@ -112,7 +116,7 @@ impl<'a> Params<'a> {
             let has_default = named.is_none() && tree.value != Value::Null;
             types.insert(&*key.text, named.unwrap_or(Type::of(&tree.value)));
             required.extend((!has_default).then_some(key));
-            params.0.insert(key.text.clone(), has_default.then(|| Param::new(tree.clone())));
+            params.values.insert(key.text.clone(), has_default.then(|| Param::new(tree.clone())));
         }
         for (Key { text: name, position }, value) in args {
             let (path, kind) = (Path::Key(&PATH, &name), types.get(&*name).copied());
@@ -123,10 +127,10 @@ impl<'a> Params<'a> {
             }
             let Some(tree) = value else {
                 let tree = Tree { value: Value::String(format!("{STAND_IN}{name}").into()), position };
-                params.0.insert(name, Some(Param { is_known: false, ..Param::new(tree) }));
+                params.values.insert(name, Some(Param { is_known: false, ..Param::new(tree) }));
                 continue;
             };
-            if tree.value == Value::Null && params.0.get(&name).is_some_and(Option::is_some) {
+            if tree.value == Value::Null && params.values.get(&name).is_some_and(Option::is_some) {
                 continue;
             }
             if let Some((expected, _)) =
@@ -136,9 +140,9 @@ impl<'a> Params<'a> {
                     format!("must be a {expected}, but the node's args give {}", tree.value.kind())
                 });
             }
-            params.0.insert(name, Some(Param::new(tree)));
+            params.values.insert(name, Some(Param::new(tree)));
         }
-        for key in required.into_iter().filter(|key| params.0[&key.text].is_none()) {
+        for key in required.into_iter().filter(|key| params.values[&key.text].is_none()) {
             errors.add(&Path::Key(&PATH, &key.text), key.position, || {
                 "has no default; give it in the node's args".to_owned()
             });
@@ -154,9 +158,13 @@ impl<'a> Params<'a> {
         position: Position,
         errors: &mut Errors,
     ) -> Option<&Param<'a>> {
-        let param = self.0.get(name);
+        let param = self.values.get(name);
         if param.is_none() {
-            errors.add(path, position, || self.unknown(name));
+            errors.add(path, position, || {
+                let hint = if self.is_child { "; a sub-graph sees only its node's args, so pass it there" } else { "" };
+                let message = self.unknown(name);
+                if self.suggestion(name).is_empty() { message + hint } else { message }
+            });
         }
         param?.as_ref()
     }
@@ -168,13 +176,22 @@ impl<'a> Params<'a> {
             let inside = text[start..].strip_prefix("{{")?.trim_start_matches(' ');
             let (name, after) = inside.split_at(inside.bytes().position(|byte| !is_name_byte(byte))?);
             let after = after.trim_start_matches(' ').strip_prefix("}}")?;
-            Some((start..text.len() - after.len(), self.0.get(name)?.as_ref()))
+            Some((start..text.len() - after.len(), self.values.get(name)?.as_ref()))
         })
     }
 
+    fn listed(&self) -> impl Iterator<Item = &str> {
+        self.values.keys().take(MAX_LISTED).map(|name| &**name)
+    }
+
+    fn suggestion(&self, name: &str) -> String {
+        suggestion::did_you_mean(name, self.listed())
+    }
+
     fn unknown(&self, name: &str) -> String {
-        let names: Vec<&str> = self.0.keys().take(MAX_LISTED).map(|name| &**name).collect();
-        let ending = match suggestion::did_you_mean(name, names.iter().copied()) {
+        let names: Vec<&str> = self.listed().collect();
+        let ending = match self.suggestion(name) {
+            _ if names.is_empty() && self.is_child => String::new(),
             _ if names.is_empty() => "; the graph declares none under params".to_owned(),
             meant if meant.is_empty() => format!("; declared: {:.512}", names.join(", ")),
             meant => meant,

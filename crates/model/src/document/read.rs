@@ -2,6 +2,7 @@
 
 use crate::{Fault, Limits};
 
+use super::bare_tags::BareTags;
 use super::bounds::{self, Bounds};
 use super::errors::Errors;
 use super::json::Dialect;
@@ -15,6 +16,7 @@ pub(super) struct Parsed<'a> {
     pub(super) errors: Errors,
     /// Whether the tree faithfully represents the text, so that checking it yields meaningful errors.
     pub(super) is_faithful: bool,
+    pub(super) tags: BareTags,
 }
 
 /// An error that stops parsing before the end of the document.
@@ -43,8 +45,17 @@ pub fn parse<'a>(bytes: &'a [u8], limits: &Limits) -> Result<Tree<'a>, Vec<Fault
 
 /// Like [`parse`], for a document in this format.
 pub(super) fn parse_as<'a>(bytes: &'a [u8], limits: &Limits, format: Format) -> Result<Tree<'a>, Vec<Fault>> {
+    parse_with_tags(bytes, limits, format).map(|(tree, _)| tree)
+}
+
+/// Like [`parse_as`], for a document that may contain a graph.
+pub(super) fn parse_with_tags<'a>(
+    bytes: &'a [u8],
+    limits: &Limits,
+    format: Format,
+) -> Result<(Tree<'a>, BareTags), Vec<Fault>> {
     let reading = read(bytes, limits, format).map_err(|error| vec![error])?;
-    if reading.errors.is_empty() { Ok(reading.tree) } else { Err(reading.errors.finish()) }
+    if reading.errors.is_empty() { Ok((reading.tree, reading.tags)) } else { Err(reading.errors.finish()) }
 }
 
 pub(super) fn read<'a>(bytes: &'a [u8], limits: &Limits, format: Format) -> Result<Parsed<'a>, Fault> {

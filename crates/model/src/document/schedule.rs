@@ -2,6 +2,7 @@
 
 use std::borrow::Cow;
 
+use super::conditions::Conditions;
 use super::errors::Errors;
 use super::{Format, Key, ReadOptions, Tree, Value, expansion, graph, read};
 use crate::{Fault, FilePattern, GraphDefinition, Limits, Name, Schedule, ScheduledTime, WallTime};
@@ -14,10 +15,11 @@ impl Schedule {
     /// The graph of one run, with this id and with values for [`Self::TIME_PARAMS`]. The caller sets its bundle.
     #[doc(hidden)]
     pub fn run_graph(&self, id: Name, time: ScheduledTime, limits: &Limits) -> Result<GraphDefinition, Vec<Fault>> {
-        let reading = read::read(self.graph.as_bytes(), limits, Format::Detect).map_err(|error| vec![error])?;
+        let mut reading = read::read(self.graph.as_bytes(), limits, Format::Detect).map_err(|error| vec![error])?;
         if !reading.is_faithful {
             return Err(reading.errors.finish());
         }
+        reading.tags.refuse_in_conditions(&reading.tree, &mut reading.errors);
         compile_run(self, id, reading.tree, time, limits, reading.errors)
     }
 
@@ -43,7 +45,7 @@ impl Schedule {
             Value::List(nodes) => nodes.iter().find_map(find),
             Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => None,
         };
-        let found = expand_run(self, self.id.clone(), tree, time, limits, Errors::default(), |graph, _| {
+        let found = expand_run(self, self.id.clone(), tree, time, limits, Errors::default(), |graph, _, _| {
             find(graph).or_else(|| find(graph.field("defaults")?)).or_else(|| in_nodes(graph.field("nodes")?))
         });
         found.ok()?
@@ -68,7 +70,9 @@ pub(super) fn compile_run(
     limits: &Limits,
     errors: Errors,
 ) -> Result<GraphDefinition, Vec<Fault>> {
-    let compile = |tree: &Tree<'_>, errors| graph::compile(tree, limits, graph::Bundle::OfSchedule, errors);
+    let compile = |tree: &Tree<'_>, conditions: &Conditions, errors| {
+        graph::compile(tree, limits, graph::Bundle::OfSchedule, conditions, errors)
+    };
     expand_run(schedule, id, tree, time, limits, errors, compile)?
 }
 
@@ -80,10 +84,10 @@ fn expand_run<T>(
     time: ScheduledTime,
     limits: &Limits,
     mut errors: Errors,
-    read: impl FnOnce(&Tree<'_>, Errors) -> T,
+    read: impl FnOnce(&Tree<'_>, &Conditions, Errors) -> T,
 ) -> Result<T, Vec<Fault>> {
     let mut options = ReadOptions { id: Some(id), params: schedule.params.clone(), ..ReadOptions::default() };
-    let mut tree = tree;
+    let (mut tree, conditions) = (tree, &Conditions::default());
     graph::files::refuse_time_params(&tree, &mut errors);
     for (name, value) in Schedule::TIME_PARAMS.into_iter().zip(time.params()) {
         if schedule.graph.contains(name) {
@@ -91,10 +95,10 @@ fn expand_run<T>(
             options.params.insert(name.to_owned(), value);
         }
     }
-    if !expansion::apply(&mut tree, limits, &options, &mut errors) {
+    if !expansion::apply(&mut tree, limits, &options, conditions, &mut errors) {
         return Err(errors.finish());
     }
-    Ok(read(&tree, errors))
+    Ok(read(&tree, conditions, errors))
 }
 
 /// Declares a required string parameter, unless the graph declares that name.

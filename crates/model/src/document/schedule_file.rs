@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use super::bare_tags::BareTags;
+use super::conditions::Conditions;
 use super::errors::Errors;
 use super::fields::Fields;
 use super::path::Path;
@@ -15,6 +17,8 @@ const FIELDS: [&str; 8] = ["id", "cron", "every", "timezone", "overlap", "catch_
 /// A parsed schedule file. Its `graph` field holds either the graph or the path of a graph file.
 pub struct ScheduleFile<'a> {
     tree: Tree<'a>,
+    /// Those of the files that the graph came from.
+    tags: BareTags,
 }
 
 /// Evaluates a timing in a time zone. Returns the next time, or the name of the invalid field and a message.
@@ -34,7 +38,7 @@ impl<'a> ScheduleFile<'a> {
 
     /// Parses JSON or YAML, without validating the schedule's fields.
     pub fn parse(bytes: &'a [u8], limits: &Limits, format: Format) -> Result<Self, Vec<Fault>> {
-        let mut tree = read::parse_as(bytes, limits, format).map_err(|mut errors| {
+        let (mut tree, tags) = read::parse_with_tags(bytes, limits, format).map_err(|mut errors| {
             let line = cron_line(bytes);
             for error in errors.iter_mut().filter(|error| line.is_some() && error.position.unzip().0 == line) {
                 error.message.push_str("; in YAML, put a cron expression in quotes");
@@ -44,7 +48,7 @@ impl<'a> ScheduleFile<'a> {
         if let Value::Map(entries) = &mut tree.value {
             entries.retain(|(key, _)| !key.text.starts_with("x-") && key.text != "$schema");
         }
-        Ok(Self { tree })
+        Ok(Self { tree, tags })
     }
 
     /// The document. After [`Self::set_graph`], positions under `graph` are in the graph's own file.
@@ -64,7 +68,7 @@ impl<'a> ScheduleFile<'a> {
 
     /// Replaces `graph` with the content of a graph file. Returns the errors from parsing that file.
     pub fn set_graph(&mut self, bytes: &'a [u8], limits: &Limits, format: Format) -> Result<(), Vec<Fault>> {
-        let graph = read::parse_as(bytes, limits, format)?;
+        let (graph, tags) = read::parse_with_tags(bytes, limits, format)?;
         if !matches!(graph.value, Value::Map(_)) {
             let mut errors = Errors::default();
             Place { tree: &graph, path: &Path::Root }.wrong_type(&mut errors, "a graph");
@@ -73,7 +77,7 @@ impl<'a> ScheduleFile<'a> {
         if let Value::Map(entries) = &mut self.tree.value
             && let Some((_, value)) = entries.iter_mut().find(|(key, _)| key.text == "graph")
         {
-            *value = graph;
+            (*value, self.tags) = (graph, tags);
         }
         Ok(())
     }
@@ -82,6 +86,7 @@ impl<'a> ScheduleFile<'a> {
     #[doc(hidden)]
     pub fn include(&mut self, includes: &super::Includes) -> Result<(), Vec<Fault>> {
         let Value::Map(entries) = &mut self.tree.value else { return Ok(()) };
+        self.tags.0.extend(&includes.tags.0);
         entries.iter_mut().filter(|(key, _)| key.text == "graph").try_for_each(|(_, graph)| includes.insert_into(graph))
     }
 
@@ -133,7 +138,9 @@ impl<'a> ScheduleFile<'a> {
             params,
         };
         let time = time.unwrap_or(ScheduledTime::utc(crate::WallTime(0)));
-        let run = compile_run(&schedule, schedule.run_id(time.at), tree.clone(), time, limits, Errors::default());
+        let mut in_graph = Errors::default();
+        self.tags.refuse_in_conditions(tree, &mut in_graph);
+        let run = compile_run(&schedule, schedule.run_id(time.at), tree.clone(), time, limits, in_graph);
         match run {
             Ok(graph) if errors.is_empty() => Ok((schedule, GraphDefinition { bundle: options.bundle, ..graph })),
             run => {
@@ -145,7 +152,9 @@ impl<'a> ScheduleFile<'a> {
     /// Warnings about text in the graph that is valid but probably not meant, with paths relative to the graph.
     #[doc(hidden)]
     pub fn graph_warnings(&self) -> Vec<Fault> {
-        self.graph().map(|graph| lint::warnings(graph, &Schedule::TIME_PARAMS)).unwrap_or_default()
+        self.graph()
+            .map(|graph| lint::warnings(graph, &Schedule::TIME_PARAMS, &self.tags, &Conditions::default()))
+            .unwrap_or_default()
     }
 
     /// Converts an error in the graph to an error in the schedule that contains the graph.

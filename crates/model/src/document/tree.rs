@@ -50,6 +50,11 @@ impl Tree<'_> {
         entries.iter().find(|(key, _)| key.text == name).map(|(_, value)| value)
     }
 
+    /// The text, if this is a string.
+    pub(super) fn as_str(&self) -> Option<&str> {
+        if let Value::String(text) = &self.value { Some(text) } else { None }
+    }
+
     /// Like [`Self::field`], but only if the map has no other key.
     pub(super) fn only_field(&self, name: &str) -> Option<&Self> {
         let Value::Map(entries) = &self.value else { return None };

@@ -7,6 +7,7 @@ use granit_parser::{ErrorKind, Event, Options, Parser, ScalarStyle, ScanError, S
 
 use crate::Fault;
 
+use super::bare_tags::BareTags;
 use super::bounds::{self, Bounds, Extent, MAX_DEPTH};
 use super::errors::Errors;
 use super::path::Path;
@@ -54,6 +55,7 @@ fn read_with(text: &str, bounds: Bounds, options: Options) -> Result<Parsed<'_>,
         is_faithful: true,
         anchors: BTreeMap::new(),
         is_1_1: false,
+        tags: BareTags::default(),
     };
     let mut found: Option<Tree<'_>> = None;
     loop {
@@ -64,6 +66,7 @@ fn read_with(text: &str, bounds: Bounds, options: Options) -> Result<Parsed<'_>,
                 tree: found.ok_or_else(empty)?,
                 errors: reader.errors,
                 is_faithful: reader.is_faithful,
+                tags: reader.tags,
             });
         };
         reader.is_1_1 = version.is_some_and(|version| (version.major, version.minor) < (1, 2));
@@ -95,7 +98,8 @@ struct Reader<'a> {
     errors: Errors,
     is_faithful: bool,
     /// The fully parsed values that have an anchor, keyed by the parser's anchor id.
-    anchors: BTreeMap<usize, (Value<'a>, Extent)>,
+    anchors: BTreeMap<usize, (Tree<'a>, Extent)>,
+    tags: BareTags,
     /// Whether the document declares `%YAML 1.1`.
     is_1_1: bool,
 }
@@ -130,7 +134,7 @@ impl<'a> Reader<'a> {
         if let Some(id) = anchor {
             let extent = Extent::of(&tree);
             self.bounds.count_copy(extent, 0, position).map_err(ParseError::Limit)?;
-            self.anchors.insert(id, (tree.value.clone(), extent));
+            self.anchors.insert(id, (tree.clone(), extent));
         }
         Ok(tree)
     }
@@ -147,12 +151,15 @@ impl<'a> Reader<'a> {
     }
 
     fn alias(&mut self, id: usize, path: &Path<'_>, depth: usize, position: Position) -> Result<Value<'a>, ParseError> {
-        let Some((value, extent)) = self.anchors.get(&id) else {
+        let Some((tree, extent)) = self.anchors.get(&id) else {
             self.refuse(path, position, || "an alias cannot be used inside the value that it names".to_owned());
             return Ok(Value::Null);
         };
         self.bounds.count_copy(*extent, depth, position).map_err(ParseError::Limit)?;
-        Ok(value.clone())
+        if self.tags.contains(tree) {
+            self.tags.0.insert(position);
+        }
+        Ok(tree.value.clone())
     }
 
     /// The name of the event's tag, if it has one that is supported for its kind of value.
@@ -165,8 +172,8 @@ impl<'a> Reader<'a> {
         } else {
             &["map"]
         };
-        if tag.original() == "!" && matches!(path, Path::Key(node, "if") if may_be_node(node)) {
-            self.refuse(path, position, || "YAML would drop the leading !; put the condition in quotes".to_owned());
+        if tag.original() == "!" && matches!(event, Event::Scalar(..)) {
+            self.tags.0.insert(position);
         }
         let name = tag.suffix_in_namespace(TAG_NAMESPACE);
         // A bare `!` tag only prevents a plain scalar from being resolved as a number, boolean or null.
@@ -281,15 +288,6 @@ impl<'a> Reader<'a> {
                 return Ok((event, span));
             }
         }
-    }
-}
-
-/// Whether a path may lead to a node instead of into data.
-fn may_be_node(path: &Path<'_>) -> bool {
-    match path {
-        Path::Key(Path::Root | Path::Key(Path::Root, "graph"), "nodes") => true,
-        Path::Root | Path::Key(_, "args" | "params" | "for_each" | "requires" | "inputs") => false,
-        Path::Key(parent, _) | Path::Index(parent, _) => may_be_node(parent),
     }
 }
 

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use antfarm_model::document::{self, Format, Includes, ReadOptions};
-use antfarm_model::{GraphDefinition, Limits, SubGraph, WallTime};
+use antfarm_model::document::{self, Format, Includes, ReadOptions, ScheduleFile};
+use antfarm_model::{GraphDefinition, InstanceName, Limits, ScheduledTime, SubGraph, WallTime};
 use expect_test::expect;
 
 use crate::{check, json, lines};
@@ -175,7 +175,34 @@ fn a_node_that_ignores_an_optional_approval_gets_a_warning() {
 
 #[test]
 fn yaml_cannot_drop_the_negation_of_a_condition() {
-    assert!(with_files("{id: g, nodes: {a: {tool: t, if: ! true}}}", &[]).is_err_and(|it| it.contains("leading !")));
+    let (limits, time) = (Limits::default(), ScheduledTime::utc(WallTime(0)));
+    for fields in [
+        "nodes: {a: {tool: t, if: ! true}}",
+        "nodes: {args: {tool: t, if: ! true}}",
+        "nodes: [{id: a, tool: t, if: {expression: ! true}}]",
+        "x-a: &a {if: ! true}, nodes: {a: {<<: *a, tool: t}}",
+        "params: {p: &p ! params.q, q: true}, nodes: {a: {tool: t, if: *p}}",
+        "nodes: {inputs: {graph: {nodes: {params: {tool: t, if: ! true}}}}}",
+    ] {
+        let text = format!("{{id: g, {fields}}}");
+        let of_schedule = |graph: &str| {
+            let schedule = format!("{{id: s, every: 1h, graph: {graph}}}");
+            let mut file = ScheduleFile::parse(schedule.as_bytes(), &limits, Format::Yaml).expect("it is YAML");
+            if file.graph_path().is_some() {
+                file.set_graph(text.as_bytes(), &limits, Format::Yaml).expect("it is YAML");
+            }
+            lines(&file.compile(&limits, &ReadOptions::default(), &|_, _| Ok(time)).expect_err(fields))
+        };
+        for error in [
+            with_files(&text, &[]).expect_err(fields),
+            with_files("{id: g, nodes: {a: {graph: g.yaml}}}", &[("g.yaml", &text)]).expect_err(fields),
+            lines(&document::expand(text.as_bytes(), &limits, &ReadOptions::default()).expect_err(fields)),
+            of_schedule(&text),
+            of_schedule("g.yaml"),
+        ] {
+            assert!(error.contains("leading !"), "{fields}: {error}");
+        }
+    }
     assert_eq!(&*read("{id: g, nodes: {a: {tool: t, args: {if: ! x}}}}").nodes[0].args.json, r#"{"if":"x"}"#);
 }
 
@@ -186,4 +213,49 @@ fn a_condition_on_a_result_that_is_always_null_gets_a_warning() {
         let read = document::read_graph_with_warnings(text.as_bytes(), &Limits::default(), &ReadOptions::default());
         assert_eq!(lines(&read.expect("it is valid").1).matches("the result of a is null").count(), count, "{node}");
     }
+}
+
+#[test]
+fn a_node_that_ignores_an_approval_in_an_optional_sub_graph_gets_a_warning() {
+    let graph = read(
+        "{id: g, nodes: {asks: {optional: true, graph: {nodes: {x: {graph: {nodes: {ok: {approval: {prompt: x}}}}}}}},
+        plain: {optional: true, graph: {nodes: {x: {tool: t}}}}, a: {tool: t, after: asks}, b: {tool: t, after: plain}}}",
+    );
+    expect![[r#"nodes.a.after: asks is optional, so this node also runs after a rejection in its sub-graph; give that a result, and add if: results["asks"] != null"#]].assert_eq(&lines(&graph.warnings(WallTime(0))));
+}
+
+#[test]
+fn errors_in_a_sub_graph_name_the_value_and_how_to_pass_it() {
+    check(
+        "id: g
+params: {env: x}
+nodes:
+  a: {graph: {nodes: {x: {tool: t, args: {$param: env}, if: params.env}}}}
+  b: {for_each: [1], graph: {nodes: {x: {tool: t, args: {$item: ''}}, y: {tool: t, for_each: [1]}}}}
+  c: {args: {v: null}, graph: {nodes: {x: {tool: t, args: 'a{{ v }}'}}}}",
+        &expect![[r#"
+            4:51: nodes.a.graph.nodes.x.args.$param: no parameter is named "env"; a sub-graph sees only its node's args, so pass it there
+            4:61: nodes.a.graph.nodes.x.if: no parameter is named "env"; a sub-graph sees only its node's args, so pass it there
+            5:65: nodes.b.graph.nodes.x.args.$item: $item needs for_each in the same node; a sub-graph gets its item through its node's args
+            6:59: nodes.c.graph.nodes.x.args: null cannot be part of a string, but is the value of the parameter v; write {$param: v} for the whole value"#]],
+    );
+}
+
+#[test]
+fn a_node_of_a_child_can_be_named_through_its_parents_instance() {
+    for (text, name) in [("e[0].go", "e.0.go"), ("a.e[1].f[2].go[3]", "a.e.1.f.2.go[3]"), ("e[0]", "e[0]")] {
+        assert_eq!(InstanceName::with_parents(text).expect(text).to_string(), name);
+    }
+    for text in ["e[x].go", "e[01].go", "[0].go", "e].go"] {
+        assert!(InstanceName::with_parents(text).is_err(), "{text}");
+    }
+}
+
+#[test]
+fn unknown_tools_are_found_in_lists_and_sub_graphs() {
+    let text = b"nodes: [{id: a, graph: {nodes: {b: {tool: x}, c: {tool: t}}}}]";
+    let tree = document::parse(text, &Limits::default()).expect("it is YAML");
+    let find = |listed| lines(&document::unknown_tools(&tree, listed, |tool| (tool != "t").then(|| tool.to_owned())));
+    assert_eq!(find(document::Listed::ById), "1:43: nodes.a.graph.nodes.b.tool: x");
+    assert_eq!(find(document::Listed::ByIndex), "1:43: nodes[0].graph.nodes.b.tool: x");
 }

@@ -149,3 +149,24 @@ fn errors_name_the_habits_of_other_tools() {
         1:7: invalid JSON: JSON has no None; write null or a string"#]]
     .assert_eq(&errors.join("\n"));
 }
+
+#[test]
+fn a_command_that_loses_its_negation_gets_a_warning() {
+    let text = "x-a: &a ! grep x f\nnodes: {a: {run: *a}, b: {run: ! false}, c: {run: '! false'}}";
+    expect![[r#"
+        3:18: nodes.a.run: YAML drops the leading !, so the status is not negated; put the command in quotes
+        3:34: nodes.b.run: YAML drops the leading !, so the status is not negated; put the command in quotes"#]]
+    .assert_eq(&lines(&warnings(text)));
+}
+
+#[test]
+fn an_item_reaches_a_prompt_or_a_sub_graph_only_as_a_parameter() {
+    let text = "nodes:
+  a: {for_each: [1], approval: {prompt: '{{ item }}'}}
+  b: {for_each: [1], graph: {nodes: {x: {tool: t, args: ['{{ item }}', {$item: ''}]}}}}
+  c: {for_each: [1], args: {item: {$item: ''}}, graph: {nodes: {x: {approval: {prompt: '{{ item }}'}}}}}";
+    expect![[r#"
+        3:41: nodes.a.approval.prompt: "{{ item }}" is not replaced; a prompt takes only parameters, so put the approval in a sub-graph and pass {$item: ""} or {$item: /FIELD} in its args
+        4:58: nodes.b.graph.nodes.x.args[0]: "{{ item }}" is not replaced; a sub-graph sees only its node's args; add item: {$item: ""} there
+        4:72: nodes.b.graph.nodes.x.args[1]: "$item" is passed on as data; a sub-graph sees only its node's args; add item: {$item: ""} there, and write {$param: item} here"#]].assert_eq(&lines(&warnings(text)));
+}

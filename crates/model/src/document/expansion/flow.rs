@@ -1,7 +1,5 @@
 //! Applies a graph's parameters to `if`, `approval` and `graph`. They never become part of a condition's text.
 
-use antfarm_condition::Condition;
-
 use super::{Expander, PARAM_KEY, for_each_child, is_param};
 use crate::document::path::Path;
 use crate::document::{Key, Tree, Value, literal};
@@ -15,11 +13,10 @@ impl<'a> Expander<'_, 'a> {
             return self.errors.add(path, position, || message.to_owned());
         }
         let Value::String(text) = &tree.value else { return };
-        let parsed = text.contains("params").then(|| Condition::parse(text).ok()).flatten();
-        let Some(condition) = parsed.filter(|condition| !condition.params().is_empty()) else { return };
+        let Some(uses) = self.conditions.uses(text).ok().filter(|uses| !uses.params.is_empty()) else { return };
         let entry = |name: &str, value| (Key { text: name.to_owned().into(), position }, Tree { value, position });
         let mut values = Vec::new();
-        for name in condition.params() {
+        for (name, _) in &uses.params {
             let (Some(param), Some(bounds)) = (self.params.find(name, path, position, self.errors), &mut self.bounds)
             else {
                 return;

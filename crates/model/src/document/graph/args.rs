@@ -100,6 +100,9 @@ impl<'c, 't, 'p> ArgsCompiler<'c, 't, 'p> {
         let target = Place { tree, path: &Path::Key(place.path, name) };
         match &tree.value {
             _ if !exists => target.report(self.errors, || match variable {
+                Variable::Item if self.resolver.declared.nesting.depth > 0 => {
+                    format!("{name} needs for_each in the same node; a sub-graph gets its item through its node's args")
+                }
                 Variable::Item => format!("{name} needs for_each in the same node"),
                 Variable::Failures => format!("{name} needs when: failure or when: always in the same node"),
             }),

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use crate::document::conditions::Conditions;
 use crate::document::errors::Errors;
 use crate::document::path::Path;
 use crate::document::place::Place;
@@ -31,7 +32,7 @@ pub fn declared_files(bytes: &[u8], limits: &Limits, options: &ReadOptions) -> R
     if std::str::from_utf8(bytes).is_ok_and(|text| !may_have_files(text)) {
         return Ok(Vec::new());
     }
-    let read::Parsed { mut tree, mut errors, is_faithful } =
+    let read::Parsed { mut tree, mut errors, is_faithful, .. } =
         read::read(bytes, limits, options.format).map_err(|error| vec![error])?;
     if !is_faithful {
         return Err(errors.finish());
@@ -47,7 +48,7 @@ pub fn declared_files(bytes: &[u8], limits: &Limits, options: &ReadOptions) -> R
     }
     let mut options = options.clone();
     options.params.retain(|name, _| used.contains(name));
-    let is_expanded = expansion::apply(&mut tree, limits, &options, &mut errors);
+    let is_expanded = expansion::apply(&mut tree, limits, &options, &Conditions::default(), &mut errors);
     let files = tree.field("files").filter(|_| is_expanded);
     match files.and_then(|tree| patterns(Place { tree, path: &PATH }, &mut errors)) {
         Some(patterns) if errors.is_empty() => Ok(patterns),

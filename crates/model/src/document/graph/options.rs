@@ -2,8 +2,6 @@
 
 use std::sync::Arc;
 
-use antfarm_condition::Condition;
-
 use super::args::ArgsCompiler;
 use super::reference::Resolver;
 use crate::document::Value;
@@ -86,15 +84,17 @@ pub(super) fn backoff(place: Place<'_, '_>, errors: &mut Errors) -> Option<Backo
 
 fn approval(place: Place<'_, '_>, errors: &mut Errors) -> Option<Approval> {
     let fields = Fields::read(place, &["prompt", "tokens"], errors)?;
-    let tokens = fields.optional("tokens", errors, |place, errors| {
-        let Value::List(items) = &place.tree.value else { return Some(vec![parsed::<Name>(place, errors)?]) };
-        if items.is_empty() || items.len() > MAX_TOKENS {
-            return place.reject(errors, || format!("must name 1 to {MAX_TOKENS} tokens; omit it to allow any"));
-        }
-        let name = |(index, tree)| parsed(Place { tree, path: &Path::Index(place.path, index) }, errors);
-        Some(items.iter().enumerate().filter_map(name).collect())
-    });
-    Some(Approval { prompt: fields.required("prompt", errors, short_text)?, tokens: tokens.unwrap_or_default() })
+    let tokens = fields.optional("tokens", errors, tokens).unwrap_or_default();
+    Some(Approval { prompt: fields.required("prompt", errors, short_text)?, tokens })
+}
+
+pub(in crate::document) fn tokens(place: Place<'_, '_>, errors: &mut Errors) -> Option<Vec<Name>> {
+    let Value::List(items) = &place.tree.value else { return Some(vec![parsed::<Name>(place, errors)?]) };
+    if items.is_empty() || items.len() > MAX_TOKENS {
+        return place.reject(errors, || format!("must name 1 to {MAX_TOKENS} tokens; omit it to allow any"));
+    }
+    let name = |(index, tree)| parsed(Place { tree, path: &Path::Index(place.path, index) }, errors);
+    Some(items.iter().enumerate().filter_map(name).collect())
 }
 
 /// Reads an expression, or the map that expansion makes of one with parameters.
@@ -120,14 +120,18 @@ fn condition(place: Place<'_, '_>, resolver: Resolver<'_, '_, '_>, errors: &mut 
     let report = |errors: &mut Errors, (line, column): (u32, u32), message: &str| {
         place.report(errors, || format!("line {line}, column {column} of the condition: {message}"));
     };
-    let parsed = Condition::parse(text).map_err(|why| report(errors, (why.line, why.column), &why.message)).ok()?;
     let declared = resolver.declared;
-    if parsed.uses_item() && declared.nodes[resolver.of.0 as usize].tree.field("for_each").is_none() {
+    let uses = declared
+        .nesting
+        .conditions
+        .uses(text)
+        .map_err(|why| report(errors, (why.line, why.column), &why.message))
+        .ok()?;
+    if uses.item && declared.nodes[resolver.of.0 as usize].tree.field("for_each").is_none() {
         place.report(errors, || "item needs for_each in the same node; a sub-graph gets it through args".to_owned());
     }
     let (mut results, mut params) = (Vec::new(), Vec::new());
-    for name in parsed.results() {
-        let at = parsed.position_of("results", name);
+    for &(ref name, at) in &uses.results {
         match declared.find(name) {
             Some(node) if node == resolver.of => report(errors, at, "a node cannot read its own result"),
             Some(node) => results.extend(Name::new(name).map(|name| (name, node))),
@@ -135,15 +139,15 @@ fn condition(place: Place<'_, '_>, resolver: Resolver<'_, '_, '_>, errors: &mut 
             None => report(errors, at, &format!("no node is named {}{}", quote(name), declared.suggestion(name))),
         }
     }
-    for name in parsed.params() {
+    for (name, at) in &uses.params {
         let tree = place.tree.field("params").and_then(|values| values.field(name));
         let value = tree.map(|tree| ArgsCompiler::compile(Place { tree, ..place }, resolver, &[], errors).0);
         match value.filter(|value| value.references.is_empty()) {
             Some(value) => params.push((name.as_str().into(), value.json)),
             None => {
-                report(errors, parsed.position_of("params", name), &format!("no parameter is named {}", quote(name)));
+                report(errors, *at, &format!("no parameter is named {}", quote(name)));
             }
         }
     }
-    Some(NodeCondition { text: text.into(), results, params, uses_item: parsed.uses_item() })
+    Some(NodeCondition { text: text.into(), results, params, uses_item: uses.item })
 }

@@ -7,7 +7,7 @@ use crate::document::place::Place;
 use crate::{Labels, MAX_LABEL_BYTES, MAX_LABELS, Name};
 
 /// Reads a node's `requires` field. Returns `None` if the field has no valid label.
-pub(super) fn read(place: Place<'_, '_>, errors: &mut Errors) -> Option<Labels> {
+pub(in crate::document) fn read(place: Place<'_, '_>, errors: &mut Errors) -> Option<Labels> {
     let entries = place.entries("a map of labels, such as {gpu: a100}", errors)?;
     if entries.len() > MAX_LABELS {
         return place.reject(errors, || format!("has {} labels; at most {MAX_LABELS} are allowed", entries.len()));

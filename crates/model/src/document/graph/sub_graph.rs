@@ -9,6 +9,7 @@ use std::collections::BTreeSet;
 use super::reference::Resolver;
 use super::{Bundle, compile_nested};
 use crate::document::bounds::Bounds;
+use crate::document::conditions::Conditions;
 use crate::document::errors::Errors;
 use crate::document::params::Params;
 use crate::document::path::Path;
@@ -30,6 +31,7 @@ pub(super) struct Nesting<'n> {
     pub(super) imports: &'n [(Name, NodeNo)],
     /// What the parameters of all sub-graphs together may still copy.
     pub(super) budget: &'n Cell<Option<Bounds>>,
+    pub(super) conditions: &'n Conditions,
 }
 
 /// Compiles the child for one instance, whose rendered arguments are `args`.
@@ -39,9 +41,9 @@ pub fn read_child(graph: &SubGraph, args: &str, limits: &Limits) -> Result<Graph
         let tree = read::parse_as(graph.document.as_bytes(), limits, Format::Json)?;
         let args = read::parse_as(args.as_bytes(), limits, Format::Json)?.value;
         let args = if let Value::Map(entries) = args { entries } else { Vec::new() };
-        let budget = &Cell::new(Some(Bounds::new(limits)));
+        let (budget, conditions) = (&Cell::new(Some(Bounds::new(limits))), &Conditions::default());
         let (nesting, mut errors) =
-            (Nesting { depth: 1, prefix_len: 0, imports: &graph.imports, budget }, Errors::default());
+            (Nesting { depth: 1, prefix_len: 0, imports: &graph.imports, budget, conditions }, Errors::default());
         let child = compile(
             tree,
             args.into_iter().map(|(key, value)| (key, Some(value))).collect(),
@@ -163,6 +165,6 @@ fn compile<'t>(
         errors.add(&Path::Key(&Path::Root, &key.text), key.position, || message.to_owned());
     }
     entries.retain(|(key, _)| key.text != "params");
-    nesting.budget.set(expansion::apply_to_child(entries, &params, nesting.budget.take(), errors));
+    nesting.budget.set(expansion::apply_to_child(entries, &params, nesting.budget.take(), nesting.conditions, errors));
     (errors.count() == errors_before).then(|| compile_nested(&tree, limits, Bundle::OfSchedule, nesting, errors))?
 }

@@ -3,21 +3,33 @@
 use std::cell::{Cell, OnceCell};
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{for_each_child, keys_of, string};
+use super::{for_each_child, keys_of};
 use crate::document::path::Path;
 use crate::document::{Tree, suggestion};
 
 /// How many pairs of words are compared for one document. Later misspellings go unreported.
 const MAX_COMPARISONS: usize = 10_000;
 
+/// The advice for a sub-graph that refers to the item of a node above it.
+pub(super) const PASS_ITEM: &str = "a sub-graph sees only its node's args; add item: {$item: \"\"} there";
+
 /// What one graph declares.
 pub(super) struct Scope<'t> {
     pub(super) params: BTreeSet<&'t str>,
     pub(super) default_shell: Option<&'t Tree<'t>>,
+    /// Whether this is a sub-graph below a node with `for_each`.
+    pub(super) has_outer_item: bool,
     pub(super) speller: &'t Speller,
     nodes: &'t Tree<'t>,
     /// For each node's name, why its result is always null, if it is. Most graphs never need it.
     is_null: OnceCell<BTreeMap<&'t str, Option<&'static str>>>,
+}
+
+/// What a sub-graph's scope takes from the nodes above it.
+#[derive(Clone, Copy)]
+pub(super) struct Parent<'t> {
+    shell: Option<&'t Tree<'t>>,
+    has_item: bool,
 }
 
 /// What one node can use.
@@ -38,7 +50,7 @@ impl<'t> Scope<'t> {
         graph: &'t Tree<'t>,
         nodes: &'t Tree<'t>,
         implied: &[&'t str],
-        inherited_shell: Option<&'t Tree<'t>>,
+        parent: Option<Parent<'t>>,
         speller: &'t Speller,
     ) -> Self {
         Self {
@@ -46,11 +58,16 @@ impl<'t> Scope<'t> {
             default_shell: graph
                 .field("defaults")
                 .and_then(|map| map.field("shell").or_else(|| map.field("$param")))
-                .or(inherited_shell),
+                .or_else(|| parent?.shell),
+            has_outer_item: parent.is_some_and(|parent| parent.has_item),
             speller,
             nodes,
             is_null: OnceCell::new(),
         }
+    }
+
+    pub(super) fn as_parent(&self, node: &Tree<'_>) -> Parent<'t> {
+        Parent { shell: self.default_shell, has_item: self.has_outer_item || self.in_node(node).has_item }
     }
 
     pub(super) fn in_node(&self, node: &Tree<'_>) -> NodeScope<'_, 't> {
@@ -75,7 +92,7 @@ impl<'t> Scope<'t> {
         self.is_null.get_or_init(|| {
             let (mut keys, mut nodes) = (keys_of(Some(self.nodes)), Vec::new());
             for_each_child(self.nodes, &Path::Root, |node, _| {
-                let name = keys.next().or_else(|| string(node.field("id")?));
+                let name = keys.next().or_else(|| node.field("id")?.as_str());
                 let why = match node.field("graph") {
                     Some(graph) => {
                         graph.field("result").is_none().then_some("its sub-graph has none; add result: {$ref: NODE}")

@@ -2,7 +2,7 @@
 //!
 //! Braces may be a template for the program, so a warning needs evidence: a name that means something in this graph.
 
-use super::scope::NodeScope;
+use super::scope::{NodeScope, PASS_ITEM};
 use crate::Schedule;
 use crate::document::quote::quote;
 
@@ -17,10 +17,18 @@ const NODE_PREFIXES: [&str; 5] = ["results.", "nodes.", "steps.", "tasks.", "nee
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Site {
     Value,
+    /// An approval's prompt, which takes parameters, but no item or result.
+    Prompt,
     Key,
     Command,
     /// The value of a variable such as `PATH`.
     CodeVariable,
+}
+
+impl Site {
+    const fn takes_params(self) -> bool {
+        matches!(self, Self::Value | Self::Prompt)
+    }
 }
 
 /// The warning about the first suspicious placeholder in `text`.
@@ -33,7 +41,7 @@ pub(super) fn warning(text: &str, site: Site, scope: &NodeScope<'_, '_>) -> Opti
         advice(inside.trim(), site, scope).map(|advice| stays(["{{", inside, "}}"].concat(), advice))
     });
     in_braces.or_else(|| {
-        let name = enclosed(text, "${", "}").find(|name| site == Site::Value && scope.graph.params.contains(name))?;
+        let name = enclosed(text, "${", "}").find(|name| site.takes_params() && scope.graph.params.contains(name))?;
         Some(stays(format!("${{{name}}}"), param_advice(name, site)))
     })
 }
@@ -46,13 +54,20 @@ fn advice(inside: &str, site: Site, scope: &NodeScope<'_, '_>) -> Option<String>
     let (graph, (name, rest)) = (scope.graph, split_name(inside));
     let after = |prefixes: &[&str]| Some(split_name(prefixes.iter().find_map(|prefix| inside.strip_prefix(prefix))?).0);
     if graph.params.contains(name) {
-        if site != Site::Value {
+        if !site.takes_params() {
             return Some(param_advice(name, site));
         }
         return (!rest.is_empty()).then(|| format!("braces take only a parameter's name, as in {{{{ {name:.64} }}}}"));
     }
     if name == "item" && scope.has_item {
         return Some(value_advice("{$item: \"\"} or {$item: /FIELD}", site));
+    }
+    if name == "item" && graph.has_outer_item {
+        return Some(if site.takes_params() {
+            PASS_ITEM.to_owned()
+        } else {
+            format!("{PASS_ITEM}; {}", param_advice(name, site))
+        });
     }
     let producer =
         after(&NODE_PREFIXES).or((rest.starts_with(".result") || rest.starts_with(".output")).then_some(name));
@@ -76,7 +91,7 @@ fn split_name(text: &str) -> (&str, &str) {
 
 fn param_advice(param: &str, site: Site) -> String {
     match site {
-        Site::Value => format!("did you mean \"{{{{ {param:.64} }}}}\"?"),
+        Site::Value | Site::Prompt => format!("did you mean \"{{{{ {param:.64} }}}}\"?"),
         Site::Key | Site::Command | Site::CodeVariable => value_advice(&format!("{{$param: {param:.64}}}"), site),
     }
 }
@@ -84,6 +99,9 @@ fn param_advice(param: &str, site: Site) -> String {
 fn value_advice(value: &str, site: Site) -> String {
     match site {
         Site::Value => format!("write {value} as a whole value"),
+        Site::Prompt => {
+            format!("a prompt takes only parameters, so put the approval in a sub-graph and pass {value} in its args")
+        }
         Site::Key => format!("keys are literal, so write {value} as a value"),
         Site::Command => format!("pass {value} in args and read it as \"$NAME\""),
         Site::CodeVariable => format!("this variable decides which code runs, so pass {value} in another"),

@@ -1,0 +1,107 @@
+//! Visits the nodes of a graph's tree, including those of its sub-graphs. The tree need not be valid.
+
+use super::errors::Errors;
+use super::graph::{options, requires};
+use super::path::Path;
+use super::place::Place;
+use super::{Format, MAX_FAULTS, Tree, Value, read};
+use crate::{Fault, Labels, Limits, Name, SubGraph};
+
+/// A node as its document has it.
+pub struct WrittenNode<'n> {
+    pub(super) tree: &'n Tree<'n>,
+    pub(super) path: &'n Path<'n>,
+    id: Option<&'n str>,
+    parent: Option<&'n Self>,
+}
+
+/// How a path refers to a node in the list form of `nodes`.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Listed {
+    /// `nodes.fetch`.
+    ById,
+    /// `nodes[3]`.
+    ByIndex,
+}
+
+/// Returns an error for each node whose tool gets a message from `refuse`, up to [`MAX_FAULTS`].
+pub fn unknown_tools(graph: &Tree<'_>, listed: Listed, refuse: impl Fn(&str) -> Option<String>) -> Vec<Fault> {
+    let mut errors = Vec::new();
+    for_each_node(graph, None, &mut |node| {
+        if errors.len() < MAX_FAULTS
+            && let Some(tool) = node.tree.field("tool")
+            && let Some(message) = tool.as_str().and_then(&refuse)
+        {
+            errors.push(Fault { path: node.path(listed) + ".tool", position: Some(tool.position), message });
+        }
+    });
+    errors
+}
+
+impl SubGraph {
+    /// Visits its nodes at any depth, with paths relative to the sub-graph.
+    pub fn for_each_node(&self, mut visit: impl FnMut(&WrittenNode<'_>)) {
+        if let Ok(tree) = read::parse_as(self.document.as_bytes(), &Limits::default(), Format::Json) {
+            for_each_node(&tree, None, &mut visit);
+        }
+    }
+}
+
+pub(super) fn for_each_node(
+    graph: &Tree<'_>,
+    parent: Option<&WrittenNode<'_>>,
+    visit: &mut dyn FnMut(&WrittenNode<'_>),
+) {
+    let outer = parent.map_or(Path::Root, |parent| Path::Key(parent.path, "graph"));
+    let nodes = Path::Key(&outer, "nodes");
+    let mut enter = |tree: &Tree<'_>, path: &Path<'_>, id: Option<&str>| {
+        let node = WrittenNode { tree, path, id, parent };
+        visit(&node);
+        if let Some(inner) = tree.field("graph") {
+            for_each_node(inner, Some(&node), visit);
+        }
+    };
+    match graph.field("nodes").map(|nodes| &nodes.value) {
+        Some(Value::Map(entries)) => {
+            for (key, tree) in entries {
+                enter(tree, &Path::Key(&nodes, &key.text), Some(&key.text));
+            }
+        }
+        Some(Value::List(items)) => {
+            for (index, tree) in items.iter().enumerate() {
+                enter(tree, &Path::Index(&nodes, index), tree.field("id").and_then(Tree::as_str));
+            }
+        }
+        Some(_) | None => {}
+    }
+}
+
+impl WrittenNode<'_> {
+    /// A path such as `nodes.each.graph.nodes.fetch`.
+    pub fn path(&self, listed: Listed) -> String {
+        let outer = self.parent.map(|parent| parent.path(listed) + ".graph.").unwrap_or_default();
+        if let Path::Index(_, index) = self.path
+            && (listed == Listed::ByIndex || self.id.is_none())
+        {
+            return format!("{outer}nodes[{index}]");
+        }
+        format!("{outer}nodes.{:.*}", Name::MAX_LENGTH, self.id.unwrap_or_default())
+    }
+
+    /// The valid labels in its `requires`.
+    pub fn requires(&self) -> Option<Labels> {
+        requires::read(Place { tree: self.tree.field("requires")?, path: self.path }, &mut Errors::default())
+    }
+
+    /// The valid names in the `tokens` of its approval.
+    pub fn approvers(&self) -> Option<Vec<Name>> {
+        let tree = self.tree.field("approval")?.field("tokens")?;
+        options::tokens(Place { tree, path: self.path }, &mut Errors::default())
+    }
+
+    /// Whether it is an approval whose rejection fails the visited graph.
+    pub(crate) fn is_required_approval(&self) -> bool {
+        let is_optional = |node: &Self| node.tree.field("optional").is_some_and(|it| it.value == Value::Bool(true));
+        self.tree.field("approval").is_some() && !std::iter::successors(Some(self), |node| node.parent).any(is_optional)
+    }
+}

@@ -36,9 +36,10 @@ impl View<'_> {
             return self.end_of_graph(); // the graph ended before this node could start
         }
         let InstanceId { mut node, mut index, .. } = self.id;
+        let mut join = None;
         for _ in 0..MAX_STEPS {
             let shape = self.graph.shape();
-            if let Some(cause) = self.declined(node, index) {
+            if let Some(cause) = self.declined(node, index, join) {
                 return cause;
             }
             let gate = self.graph.gates.get(node.0 as usize).filter(|_| shape.options(node).none_failed);
@@ -49,7 +50,12 @@ impl View<'_> {
                 return Cause::NoFailure(shape.node(node).map(|spec| spec.id.to_owned()).unwrap_or_default());
             }
             match self.without_result(node) {
-                Some((before, InstanceState::Skipped)) => (node, index) = (before.node, before.index),
+                Some((before, InstanceState::Skipped)) => {
+                    if shape.node(node).is_some_and(|spec| spec.needs().any(|of| of.node != before.node)) {
+                        join = Some(node);
+                    }
+                    (node, index) = (before.node, before.index);
+                }
                 Some((id, _)) => return self.node(id, false),
                 None => return self.end_of_graph(),
             }

@@ -93,7 +93,7 @@ impl View<'_> {
     }
 
     /// The cause for a skipped instance whose own `if` is false.
-    pub(super) fn declined(&self, node: NodeNo, index: u32) -> Option<Cause> {
+    pub(super) fn declined(&self, node: NodeNo, index: u32, join: Option<NodeNo>) -> Option<Cause> {
         let is_false = self.graph.condition(node) == ConditionState::Known(false)
             || self.graph.instance(node, index)?.stage == Stage::Filtered;
         let condition = self.graph.shape().options(node).condition.as_ref().filter(|_| is_false)?;
@@ -101,6 +101,7 @@ impl View<'_> {
             name: self.graph.instance_name(node, index),
             condition: condition.text.trim().to_owned(),
             values: self.graph.condition_values(node, index),
+            join: join.and_then(|join| Some(self.graph.shape().node(join)?.id.to_owned())),
         })
     }
 }

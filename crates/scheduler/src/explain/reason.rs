@@ -278,6 +278,8 @@ pub enum Cause {
         condition: String,
         /// The values that it read, each with its path.
         values: Vec<(String, String)>,
+        /// The first node on the way from there that also depends on another node.
+        join: Option<String>,
     },
 }
 

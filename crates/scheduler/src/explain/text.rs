@@ -204,6 +204,9 @@ impl Explanation {
             Reason::ForagerSilent { lease_left, effects, .. } => silent(*effects, *lease_left),
             Reason::UploaderSilent { lease_left, effects, .. } => awaits_lease(*effects, *lease_left),
             Reason::NeedsDecision { fence, proven, .. } => decide_command(&self.path, *fence, *proven),
+            Reason::Skipped(Cause::ConditionFalse { join: Some(join), .. }) => {
+                format!("if {join} should run although a branch before it is skipped, give it `when: none_failed`")
+            }
             Reason::Succeeded { .. } | Reason::Skipped(Cause::NoFailure(_) | Cause::ConditionFalse { .. }) => {
                 return None;
             }
@@ -262,7 +265,7 @@ const fn cancelled(why: CancelReason) -> &'static str {
 impl fmt::Display for Cause {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::ConditionFalse { name, condition, values } => {
+            Self::ConditionFalse { name, condition, values, .. } => {
                 write!(f, "the condition of {name} is false: {condition}")?;
                 let values: Vec<String> = values.iter().map(|(path, value)| format!("{path} is {value}")).collect();
                 if values.is_empty() { Ok(()) } else { write!(f, " ({})", values.join(", ")) }

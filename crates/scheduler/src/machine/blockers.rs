@@ -71,10 +71,10 @@ impl State {
 
     fn instance_blocker(&self, id: InstanceId, forager: Option<&Forager>, state: BlockerState) -> Option<Blocker> {
         let graph = self.graph(id.graph)?;
-        let index = graph.array_len(id.node).map(|_| format!("[{}]", id.index)).unwrap_or_default();
+        graph.shape().node(id.node)?;
         Some(Blocker {
             graph: graph.shape().graph().id.clone(),
-            node: Some(format!("{}{index}", graph.shape().node(id.node)?.id)),
+            node: Some(graph.instance_name(id.node, id.index)),
             forager: forager.map(|forager| forager.name.clone()),
             state,
         })

@@ -46,13 +46,12 @@ impl GraphRecord {
         let gate = self.gates.get(node.0 as usize);
         let mut json = String::from("[");
         for &(of, index) in gate.iter().flat_map(|gate| &gate.failures).filter(|(of, _)| *of != node) {
-            let (Some(spec), Some(instance)) = (self.shape.node(of), self.instance(of, index)) else { continue };
+            let Some(instance) = self.shape.node(of).and(self.instance(of, index)) else { continue };
             let comma = if json.len() > 1 { "," } else { "" };
-            let index = self.array_len(of).map(|_| format!("[{index}]")).unwrap_or_default();
+            let name = self.instance_name(of, index);
             let error = instance.text.as_deref().unwrap_or("its deadline passed");
             let error = document::json_string(&error.chars().take(MAX_ERROR_CHARS).collect::<String>());
-            let _ =
-                write!(json, r#"{comma}{{"node":"{}{index}","state":"{}","error":{error}}}"#, spec.id, instance.state);
+            let _ = write!(json, r#"{comma}{{"node":"{name}","state":"{}","error":{error}}}"#, instance.state);
         }
         json + "]"
     }

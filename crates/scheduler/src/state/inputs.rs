@@ -65,8 +65,7 @@ impl GraphRecord {
 
     fn placed(&self, Input { of, path, place }: &Input, index: u32) -> Option<PlacedInput> {
         let instance = self.producer(of.node, index)?;
-        let (name, is_array) = (self.shape.node(of.node)?.id, self.array_len(of.node).is_some());
-        let producer = if is_array { format!("{name}[{index}]") } else { name.to_owned() };
+        let (producer, is_array) = (self.instance_name(of.node, index), self.array_len(of.node).is_some());
         let mut placed =
             PlacedInput { producer, outputs: instance.outputs().copied(), path: path.clone(), place: place.clone() };
         if is_array && (of.index.is_none() || place.is_none()) {

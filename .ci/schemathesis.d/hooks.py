@@ -6,7 +6,7 @@ import zlib
 import schemathesis
 
 ADDRESSES = {"http": "127.0.0.1:7102", "raft": "127.0.0.1:7202"}
-NODES = ["one", "fan", "fan%5B1%5D", "bad", "skipped"]
+NODES = ["one", "fan", "fan%5B1%5D", "bad", "skipped", "sub", "sub.bad"]
 
 
 @schemathesis.hook
@@ -30,6 +30,9 @@ def before_call(context, case, kwargs):
             parameters["id"] = "hello"
     elif all(isinstance(value, str) and value.isalnum() for value in parameters.values()):
         use_existing(path, parameters)
+        parent = (case.query or {}).get("parent")
+        if isinstance(parent, str) and parent.isalnum():
+            case.query["parent"] = "sub"
 
 
 def confined(value, key=None):
@@ -47,7 +50,9 @@ def confined(value, key=None):
 
 def use_existing(path, parameters):
     """Random names only produce 404, which would leave the response schemas untested."""
-    if path.startswith("/v1/graphs/") and parameters.get("id") != "hello":
+    if path.endswith(("/approve", "/reject")):
+        parameters.update(id="asking", node=f"go%5B{zlib.crc32(parameters.get('node', '').encode()) % 100}%5D")
+    elif path.startswith("/v1/graphs/") and parameters.get("id") != "hello":
         parameters["id"] = "fixture"
         if "node" in parameters:
             parameters["node"] = NODES[zlib.crc32(parameters["node"].encode()) % len(NODES)]

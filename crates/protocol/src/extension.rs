@@ -13,6 +13,7 @@ use crate::history::{HistoryChunk, HistoryRead, LongestLease};
 use crate::json::Typed;
 use crate::json_text::JsonText;
 use crate::log_bytes::LogBytes;
+use crate::resources::{AttemptUsages, ForagerResources, TaskResources};
 
 /// A message that may be sent only in a session of at least its [protocol level](Self::since).
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -91,6 +92,15 @@ pub enum Extension {
     /// A forager returns a chunk of an attempt's log with its exact bytes.
     #[serde(rename = "task.log_bytes")]
     LogBytes(LogBytes),
+    /// A forager announces its capacity.
+    #[serde(rename = "forager.resources")]
+    Capacity(ForagerResources),
+    /// A leader sends an attempt's request ahead of its assignment.
+    #[serde(rename = "task.resources")]
+    Resources(TaskResources),
+    /// A forager reports what programs used, ahead of the ends of their attempts.
+    #[serde(rename = "task.usage")]
+    Usage(AttemptUsages),
 }
 
 /// Sent instead of `task.result` if an attempt succeeded and a secret was masked in its result.
@@ -261,7 +271,10 @@ impl Extension {
             | Self::InputsPage(_)
             | Self::Transfers(_)
             | Self::FilesResult(_)
-            | Self::LogBytes(_) => ProtocolLevel::V3,
+            | Self::LogBytes(_)
+            | Self::Capacity(_)
+            | Self::Resources(_)
+            | Self::Usage(_) => ProtocolLevel::V3,
         }
     }
 
@@ -313,6 +326,9 @@ impl Extension {
             "task.log_bytes" => {
                 Self::LogBytes(parse_if(frame, |chunk: &LogBytes| chunk.data.len() <= LARGEST_LOG_BYTES)?)
             }
+            "forager.resources" => Self::Capacity(serde_json::from_slice(frame).ok()?),
+            "task.resources" => Self::Resources(parse_if(frame, TaskResources::is_valid)?),
+            "task.usage" => Self::Usage(parse_if(frame, AttemptUsages::is_valid)?),
             _ => return None,
         };
         (extension.since() <= level).then_some(extension)

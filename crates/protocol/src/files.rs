@@ -203,7 +203,7 @@ pub(crate) mod tests {
     /// The level 3 examples of `DESIGN.md`, from `task.log_bytes` on.
     pub(crate) fn examples() -> impl Iterator<Item = &'static str> {
         let lines = include_str!("../DESIGN.md").lines().filter(|line| line.starts_with(r#"{"type":""#));
-        lines.skip_while(|line| !line.contains("task.log_bytes"))
+        lines.skip_while(|line| !line.contains("task.log_bytes")).take_while(|line| !line.contains("forager.resources"))
     }
 
     #[test]

@@ -141,6 +141,7 @@ fn fuzzed_protocol_extensions_are_refused_or_round_trip() {
     Target::new(FOLDER, "protocol_extensions")
         .samples(crate::extension::tests::GOLDEN)
         .samples(crate::files::tests::examples())
+        .samples(crate::resources::tests::GOLDEN)
         .tokens(TOKENS)
         .takes((GROWTH * size_of::<InputSource>()).div_ceil(source.len()))
         .dense(move |elements| array(r#"{"type":"task.inputs","sources":["#, source, "]}", elements))

@@ -22,6 +22,7 @@ mod json_text;
 mod log_bytes;
 mod outcome;
 mod queen_message;
+mod resources;
 mod running_digest;
 mod wire;
 
@@ -55,4 +56,5 @@ pub use queen_message::{
     Assign, Cancel, CancelReason, Confirmed, HeartbeatAck, LogRequest, MemberAddress, QueenMessage, Recall, Refused,
     Welcome, Work,
 };
+pub use resources::{AttemptUsage, AttemptUsages, ForagerResources, TaskResources};
 pub use running_digest::{RunningDigest, splitmix64};

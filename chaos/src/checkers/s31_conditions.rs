@@ -4,7 +4,7 @@ use anyhow::ensure;
 
 use super::Violation;
 use super::runs::{Run, check_each};
-use crate::history::{Evidence, InstanceEnd, Line, LineKind, RunEnd, Step, Tool, When, is_within, name_in};
+use crate::history::{Evidence, InstanceEnd, Line, LineKind, Step, Tool, When, is_within};
 
 pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
     check_each(evidence, "S31 conditions", |run| {
@@ -19,20 +19,9 @@ pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
 
 fn check_dependencies(run: &Run<'_>, step: &Step) -> anyhow::Result<()> {
     let continues = run.spec.on_deadline == antfarm_model::OnDeadline::Continue;
-    // A retry continues a child that has started, even while it repeats a dependency that had expired.
-    let is_resumed = |start: &Line, before: &Step| {
-        let has_begun = |end: &RunEnd| {
-            let mut parents = end.instances_of(&step.id).filter(|one| end.has_child(one));
-            parents.any(|one| start.node.starts_with(&name_in(&one.id, ""))) && !end.has_succeeded(&before.id)
-        };
-        continues && !run.is_requested(step) && run.previous.is_some_and(has_begun)
-    };
-    for (start @ Line { node, fence, .. }, before) in
+    for (Line { node, fence, .. }, before) in
         run.starts(&step.id).flat_map(|start| run.dependencies(step).map(move |before| (start, before)))
     {
-        if is_resumed(start, before) {
-            continue;
-        }
         let is_settled = |one: &InstanceEnd| {
             run.releases(before, one) || (continues && !before.is_approval() && one.state == "expired")
         };

@@ -113,10 +113,19 @@ impl Run<'_> {
         self.instances().filter(|(step, one)| one.has_failed() && !step.flow.optional).map(|(_, one)| one)
     }
 
-    /// Whether the retry's `from` demands that the whole node runs again.
+    /// Whether the whole node must run again, because of the retry's `from` or because its child starts again.
     pub(in crate::checkers) fn is_requested(&self, step: &Step) -> bool {
         let reaches = |from| from == step.id || self.spec.ancestors(step).iter().any(|before| is_within(from, before));
-        self.from.is_some_and(reaches) || self.parent.is_some_and(|parent| parent.run.is_requested(parent.step))
+        self.from.is_some_and(reaches) || self.parent.is_some_and(|it| it.run.restarts_children(it.step))
+    }
+
+    /// Whether a retry discards the node's unsuccessful children instead of continuing them.
+    fn restarts_children(&self, step: &Step) -> bool {
+        let had_expired = |before: &Step| {
+            let mut instances = self.previous.into_iter().flat_map(|previous| previous.instances_of(&before.id));
+            instances.any(|one| one.state == "expired" && !before.is_done(one))
+        };
+        self.is_requested(step) || self.dependencies(step).any(had_expired)
     }
 
     /// Whether a retry may repeat the node because a `when` is evaluated again.

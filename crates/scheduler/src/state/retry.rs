@@ -23,7 +23,7 @@ pub(crate) struct RetryPlan {
     pub(crate) nodes: Vec<(NodeNo, Scope)>,
     /// The children that continue, keeping their results.
     pub(crate) resumed: Vec<u32>,
-    /// The children that start again from nothing, because their arguments may change.
+    /// The children that start again from nothing, because their arguments may change or a dependency must run first.
     pub(crate) discarded: Vec<u32>,
 }
 
@@ -38,6 +38,8 @@ struct Inherited {
     outdated: bool,
     /// An upstream node runs again.
     follows_rerun: bool,
+    /// An instance that the node directly depends on runs again.
+    waits: bool,
     /// An upstream `if` has skipped the node.
     bypassed: bool,
 }
@@ -59,7 +61,7 @@ impl GraphRecord {
         let mut inherited: Vec<Inherited> = nodes.iter().map(fresh).collect();
         let mut free: Vec<NodeNo> = nodes.iter().copied().filter(|node| shape.dependency_count(*node) == 0).collect();
         while let Some(node) = free.pop() {
-            let Inherited { requested, outdated, follows_rerun, bypassed, .. } = inherited[row(node)];
+            let Inherited { requested, outdated, follows_rerun, waits, bypassed, .. } = inherited[row(node)];
             let requested = requested || from == Some(node);
             let all = requested || outdated || (follows_rerun && shape.when(node) != When::Success);
             let around_from = from.and_then(|from| shape.owners(from).find(|child| child.origin.node == node));
@@ -70,12 +72,15 @@ impl GraphRecord {
                 let is_intended = bypassed || one.stage == Stage::Filtered || shape.is_handler(node);
                 one.is_done() || (one.state == InstanceState::Skipped && is_intended)
             };
-            let reruns = all || follows_rerun || !self.distinct_instances(node).all(is_done);
+            let is_complete = self.distinct_instances(node).all(is_done);
+            let reruns = all || follows_rerun || !is_complete;
             for successor in shape.successors(node) {
                 let next = &mut inherited[row(successor.node)];
                 next.requested |= requested || around_from.is_some();
                 next.outdated |= all && (successor.needs_result || shape.is_handler(successor.node));
                 next.follows_rerun |= reruns;
+                let awaited = successor.awaited_index().and_then(|index| self.instance(node, index));
+                next.waits |= all || !awaited.map_or(is_complete, is_done);
                 next.bypassed |= bypassed && !successor.conditional;
                 next.unvisited -= 1;
                 if next.unvisited == 0 {
@@ -86,18 +91,19 @@ impl GraphRecord {
             let scope = if all { Scope::All } else { partly };
             plan.nodes.push((node, scope));
             if shape.options(node).sub_graph().is_some() {
-                self.plan_children(node, scope, from, plan);
+                self.plan_children(node, scope, all || waits, from, plan);
             }
         }
     }
 
-    fn plan_children(&self, node: NodeNo, scope: Scope, from: Option<NodeNo>, plan: &mut RetryPlan) {
+    /// A child that continues does so at once, so it `restarts` if its parent has to wait for a dependency.
+    fn plan_children(&self, node: NodeNo, scope: Scope, restarts: bool, from: Option<NodeNo>, plan: &mut RetryPlan) {
         let is_reset = |index: &u32| self.instance(node, *index).is_some_and(|one| scope.includes(*index, one));
         for child in
             (0..self.instance_count(node)).filter(is_reset).filter_map(|index| self.shape.child_of(node, index))
         {
-            if scope == Scope::All { &mut plan.discarded } else { &mut plan.resumed }.push(child.no);
-            self.plan_nodes(&child.nodes().collect::<Vec<_>>(), from, scope == Scope::All, plan);
+            if restarts { &mut plan.discarded } else { &mut plan.resumed }.push(child.no);
+            self.plan_nodes(&child.nodes().collect::<Vec<_>>(), from, restarts, plan);
         }
     }
 

@@ -1,6 +1,7 @@
 //! Conditions, sub-graphs, optional nodes, approvals and clean-up. Every step continues from a snapshot.
 
 mod approvals;
+mod child_order;
 mod cleanup;
 mod conditions;
 mod optional;

@@ -67,6 +67,13 @@ pub(crate) struct Successor {
     pub(crate) conditional: bool,
 }
 
+impl Successor {
+    /// The one instance that the successor waits for, unless it waits for all.
+    pub(crate) fn awaited_index(&self) -> Option<u32> {
+        self.which.index()
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -35,5 +35,5 @@ pub(crate) use record::{
 pub(crate) use recorder::{RecordWriter, Recorder};
 pub(crate) use responses::metric;
 pub(crate) use restores::{Clusters, Restored};
-pub(crate) use schedule::{ScheduleEnd, ScheduleEvent, ScheduleHistory, Skip};
+pub(crate) use schedule::{SCHEDULED_CLEANUP, ScheduleEnd, ScheduleEvent, ScheduleHistory, Skip};
 pub(crate) use workflow::{InstanceEnd, Items, RunEnd, Step, When, Workflow, WorkflowEvent, WorkflowHistory};

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::Violation;
-use crate::history::{Evidence, LineKind};
+use crate::history::{Evidence, LineKind, SCHEDULED_CLEANUP};
 
 const PROPERTY: &str = "S13 cancel wins";
 
@@ -30,7 +30,7 @@ pub(super) fn check_assignments(evidence: &Evidence, cleanup: bool) -> Result<()
     for (graph, node, index) in started.chain(assigned) {
         if let Some(cancelled) =
             cancelled.get(&(graph, evidence.run_at(graph, index))).filter(|cancelled| **cancelled < index)
-            && !(cleanup && evidence.workflows.get(graph).is_some_and(|workflow| workflow.is_cleanup(node)))
+            && !(cleanup && evidence.workflows.get(graph).map_or(node == SCHEDULED_CLEANUP, |it| it.is_cleanup(node)))
         {
             let what = format!(
                 "{graph}/{node} was assigned at index {index}; its cancellation was acknowledged at {cancelled}"

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use serde_json::Value;
 
 use super::Violation;
-use crate::history::{AttemptStep, Evidence, Tool, What};
+use crate::history::{AttemptStep, Evidence, SCHEDULED_CLEANUP, Tool, What};
 
 const PROPERTY: &str = "S21 results survive";
 
@@ -44,6 +44,8 @@ fn committed_results_are_readable(evidence: &Evidence) -> Result<(), Violation> 
             let end = workflow.ends().nth(workflow.run_at(change.index)).filter(|_| change.fence.is_some());
             let name = if step.for_each.is_some() { format!("{node}[{}]", change.instance) } else { node.to_owned() };
             (end.map(|end| &end.results), Some(name))
+        } else if node == SCHEDULED_CLEANUP && evidence.run_at(graph, change.index) < evidence.run_at(graph, u64::MAX) {
+            continue; // a retry repeats the clean-up, and only the last run's results are read
         } else {
             let node = evidence.graphs.get(graph).and_then(|graph| graph.node(node));
             (finals.get(graph).map(|(_, results)| *results), node.map(|node| node.instance_name(change.instance)))

@@ -34,10 +34,12 @@ fn check_responses(evidence: &Evidence) -> anyhow::Result<()> {
 
 fn check_end(evidence: &Evidence, run: &Run<'_>, step: &Step, one: &InstanceEnd) -> anyhow::Result<()> {
     let (id, state) = (&one.id, one.state.as_str());
-    if !matches!(state, "succeeded" | "failed") || run.verdict(step, one.index).is_none() {
+    let is_whole_list = step.for_each.is_some() && one.index.is_none(); // S30 checks that it succeeds only if empty
+    if is_whole_list || !matches!(state, "succeeded" | "failed") || run.verdict(step, one.index).is_none() {
         return Ok(());
     }
-    let was_rejected = run.previous.is_some_and(|it| it.instances_of(id).any(|before| before.state == "failed"));
+    let was_rejected =
+        run.previous.is_some_and(|it| it.instances.iter().any(|before| before.id == *id && before.state == "failed"));
     let earliest = if run.is_requested(step) || (was_rejected && !step.flow.optional) { run.number } else { 1 };
     let (result, mut has_cause) = (run.end.results.get(id), false);
     for op in &evidence.ops {

@@ -24,6 +24,8 @@ pub(crate) struct StepFlow {
     pub(crate) condition: Option<Condition>,
     pub(crate) optional: bool,
     pub(crate) action: Option<Action>,
+    /// A node of the submitted graph whose outputs this sub-graph passes on, or this node of a child takes.
+    pub(crate) import: Option<String>,
 }
 
 /// What a node does instead of running its tool.

@@ -6,6 +6,9 @@ use serde::{Deserialize, Serialize};
 use super::evidence::Evidence;
 use super::record::{GraphShown, What};
 
+/// The `when: always` node of a scheduled graph.
+pub(crate) const SCHEDULED_CLEANUP: &str = "clean";
+
 /// An action of a schedule's operator.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]

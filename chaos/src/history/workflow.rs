@@ -246,6 +246,9 @@ impl Step {
         if let Some(ms) = self.deadline_ms {
             node["deadline"] = format!("{ms}ms").into();
         }
+        if let Some(producer) = &self.flow.import {
+            node["inputs"] = json!([producer]);
+        }
         if has_files && self.is_program() {
             node["timeout"] = TIMEOUT_WITH_FILES.into();
             let inputs: Vec<_> = self.after.iter().filter(|id| graph.step(id).is_some_and(Self::has_outputs)).collect();

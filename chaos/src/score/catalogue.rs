@@ -92,6 +92,9 @@ pub(super) const CASES: [Case; Bug::ALL.len()] = [
     sim(Bug::OptionalFailureCounts, 100),
     sim(Bug::AnswerSurvivesRetry, 100),
     sim(Bug::CleanupRunsHandlers, 100),
+    sim(Bug::CapacityNotChecked, 100),
+    sim(Bug::DeviceFreedEarly, 100),
+    sim(Bug::NoReservation, 100),
 ];
 
 /// The planted bugs that a second test layer must catch too.

@@ -20,9 +20,12 @@ pub(crate) struct TrialArguments {
     /// The test layer to run.
     #[arg(long, value_parser = Layer::named)]
     pub(super) layer: Layer,
-    /// How many seeds to run at most, from 0.
+    /// How many seeds to run at most.
     #[arg(long)]
     pub(super) seeds: u64,
+    /// The first seed.
+    #[arg(long, default_value_t = 0)]
+    from: u64,
 }
 
 /// A trial's result, printed as its only line on standard output.
@@ -50,7 +53,7 @@ pub(crate) fn trial(arguments: &TrialArguments) -> anyhow::Result<()> {
     }
     let began = Instant::now();
     let mut verdict = Verdict { seeds: 0, ms: 0, found: None };
-    for seed in 0..arguments.seeds {
+    for seed in arguments.from..arguments.from.saturating_add(arguments.seeds) {
         verdict.seeds += 1;
         verdict.found = run_seed(arguments, seed);
         if verdict.found.is_some() {

@@ -25,6 +25,9 @@ pub(super) fn flow(id: String, setup: FlowSetup, random: &mut Random) -> Workflo
             steps.extend(part(&mut draw));
         }
     }
+    if draw.random.percent(60) {
+        steps.push(draw.note());
+    }
     let mut workflow = draw.with_handlers(steps, 70);
     if let Some(clean) = workflow.steps.last_mut().filter(|step| step.when == When::Always) {
         match draw.random.below(5) {
@@ -67,7 +70,15 @@ impl Draw<'_> {
     }
 
     fn release(&mut self) -> Vec<Step> {
-        vec![self.approval("list"), self.consumer("ship", "ask")]
+        let lists = [None, None, Some(Items::From("list".into())), Some(self.literal(2))];
+        vec![Step { for_each: choose(&lists, self.random), ..self.approval("list") }, self.consumer("ship", "ask")]
+    }
+
+    /// A single node whose verdict often changes when a retry computes the list again.
+    fn note(&mut self) -> Step {
+        let mut note = self.program("note", &["list"]);
+        note.flow.condition = Some(Condition::HasSeveral("list".into()));
+        note
     }
 
     /// The sub-graph of one item.
@@ -83,7 +94,10 @@ impl Draw<'_> {
         }
         let when = choose(&[When::Success, When::NoneFailed], self.random);
         let end = Step { when, ..self.consumer(RESULT_NODE, &middle.id) };
-        let steps = vec![step("first", &[], self.random), middle, end];
+        // The item `a` often fails at once, while the other items still have nodes to run.
+        let first =
+            Step { failing_attempts: choose(&[0, 0, 0, 1, 1, 1, 2], self.random), ..self.program("first", &[]) };
+        let steps = vec![first, middle, end];
         Action::Graph(Box::new(self.with_handlers(steps, 30)))
     }
 
@@ -149,7 +163,9 @@ impl Draw<'_> {
         if self.random.percent(70) { Condition::HasSeveral(node.into()) } else { Condition::StartsWithA(node.into()) }
     }
 
+    /// A list with an item that may fail, and one that never does.
     fn literal(&mut self, count: usize) -> Items {
-        Items::Literal((0..count).map(|_| json!(choose(&["a", "b"], self.random))).collect())
+        let items = ["a", "b"].into_iter().cycle().skip(self.random.percent(50).into());
+        Items::Literal(items.take(count).map(|item| json!(item)).collect())
     }
 }

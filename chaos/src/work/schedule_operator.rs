@@ -12,7 +12,9 @@ use tokio::time::sleep;
 
 use super::OperatorContext;
 use super::files::{bundle_digest, with_bundle};
-use crate::history::{Call, GraphSpec, NodeSpec, ScheduleEnd, ScheduleEvent, Skip, Tool, What, name_in};
+use crate::history::{
+    Call, GraphSpec, NodeSpec, SCHEDULED_CLEANUP, ScheduleEnd, ScheduleEvent, Skip, Tool, What, name_in,
+};
 use crate::random::Random;
 
 const MAX_PAUSE_MS: u64 = 3_000;
@@ -55,7 +57,8 @@ impl<S: OperatorContext> ScheduleOperator<S> {
         Self { bundle, ..self }
     }
 
-    /// If `is_nested`, the schedule's nodes run in a sub-graph, behind an `if` and an optional approval.
+    /// If `is_nested`, the schedule's nodes run in a sub-graph, behind an `if` and an optional approval, and a
+    /// clean-up follows.
     pub(crate) fn with_nesting(self, is_nested: bool) -> Self {
         Self { is_nested, ..self }
     }
@@ -67,6 +70,7 @@ impl<S: OperatorContext> ScheduleOperator<S> {
         for node in graph.nodes.iter_mut().filter(|_| self.is_nested) {
             node.after.iter_mut().chain([&mut node.id]).for_each(|id| *id = name_in("sub", id));
         }
+        graph.nodes.extend(self.is_nested.then(|| NodeSpec::new(SCHEDULED_CLEANUP, Tool::Work, &[])));
         self.context.write(What::Template { graph });
         // Applying fails while the cluster is unavailable or at too low a feature level.
         while self.context.has_work() && self.apply().await.is_err() {
@@ -90,6 +94,7 @@ impl<S: OperatorContext> ScheduleOperator<S> {
             graph = json!({"nodes": {
                 "ask": {"approval": {"prompt": "Start?"}, "optional": true},
                 "sub": {"if": "results.ask != 'never'", "graph": graph},
+                SCHEDULED_CLEANUP: {"tool": Tool::Work.name(), "args": {}, "when": "always"},
             }});
         }
         let document = json!({
@@ -151,7 +156,8 @@ impl<S: OperatorContext> ScheduleOperator<S> {
             }
         }
         if let Some(graph) = latest("running").filter(|_| self.random.percent(60)) {
-            self.call(&Call::Cancel { graph }).await?;
+            let cleanup = self.is_nested && self.random.percent(70);
+            self.call(&if cleanup { Call::CancelWith { graph, cleanup } } else { Call::Cancel { graph } }).await?;
         }
         Ok(())
     }

@@ -48,6 +48,19 @@ pub(crate) fn workflow(id: String, random: &mut Random) -> Workflow {
 pub(super) fn add_files(workflow: &mut Workflow, random: &mut Random) {
     workflow.bundle = random.pick(BUNDLES);
     make_some_pure(workflow, random);
+    for step in workflow.steps.iter_mut().filter(|step| step.after == ["list"]) {
+        import_list(step, random);
+    }
+}
+
+/// Often passes the outputs of `list` to the first node of a sub-graph, and on to the sub-graphs inside it.
+fn import_list(step: &mut Step, random: &mut Random) {
+    if let Some(Action::Graph(graph)) = &mut step.flow.action
+        && random.percent(70)
+    {
+        (step.flow.import, graph.steps[0].flow.import) = (Some("list".into()), Some("list".into()));
+        graph.steps.iter_mut().for_each(|inner| import_list(inner, random));
+    }
 }
 
 fn make_some_pure(workflow: &mut Workflow, random: &mut Random) {

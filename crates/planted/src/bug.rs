@@ -160,6 +160,12 @@ bugs! {
         "S47: an approval ends by its own answer";
     63 CleanupRunsHandlers: "A cancel with clean-up spares every conditional node, not only `when: always`.",
         "S48: a cancel runs exactly the clean-up";
+    64 CapacityNotChecked: "An attempt is assigned although its forager lacks the free resources.",
+        "S49: attempts fit their forager's capacity";
+    65 DeviceFreedEarly: "A GPU is given to another attempt while its program still runs.",
+        "S50: programs never share a GPU";
+    66 NoReservation: "A leader reserves no resources for a node that smaller ones keep overtaking.",
+        "L15: large nodes do not starve";
 }
 
 impl Bug {

@@ -27,7 +27,8 @@ impl<S: OperatorContext> WorkflowOperator<S> {
     pub(super) async fn intervene(&mut self, spec: &Workflow, run: u32) {
         let _working = self.context.begin_work();
         if let Some(ask) = spec.steps.iter().find(|step| step.is_approval() && self.random.percent(40)) {
-            let call = answer(&spec.id, &ask.id, run, true, &mut self.random);
+            let index = if ask.for_each.is_some() { "[1]" } else { "" };
+            let call = answer(&spec.id, &format!("{}{index}", ask.id), run, true, &mut self.random);
             let _ = self.call(&call).await;
         }
         let pauses = self.context.has_work() && self.random.percent(15);
@@ -57,6 +58,9 @@ impl<S: OperatorContext> WorkflowOperator<S> {
 
     /// Where a retry starts: often at the first node, which changes verdicts and lists, or else at any depth.
     pub(super) fn draw_from(&mut self, end: &RunEnd) -> Option<String> {
+        if end.results.contains_key("note") && self.random.percent(50) {
+            return Some("list".to_owned());
+        }
         let position = if self.random.percent(50) { self.random.pick(end.instances.len()) } else { None };
         let node = position.map_or("list", |position| &end.instances[position].node);
         self.random.percent(50).then(|| node.to_owned())

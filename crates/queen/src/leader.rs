@@ -62,5 +62,6 @@ mod task_files;
 #[cfg(planted_bugs)]
 mod uncommitted;
 mod welcome;
+mod worker;
 
 pub(crate) use task::{Inputs, run};

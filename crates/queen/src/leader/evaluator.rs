@@ -8,10 +8,11 @@ use std::time::Duration;
 
 use antfarm_model::GraphNo;
 use antfarm_scheduler::{Command, Evaluated, FlowCommand, State};
-use tokio::sync::{Notify, oneshot};
+use tokio::sync::Notify;
 use tokio::time::sleep;
 
 use super::context::Context;
+use super::worker::Worker;
 use crate::capacity::watermarks::Demand;
 
 /// The delay after a proposal that had no effect.
@@ -23,33 +24,22 @@ const CAPACITY_DELAY: Duration = Duration::from_secs(1);
 /// A handle to the task. Dropping it stops the task.
 pub(super) struct Evaluator {
     context: Context,
-    changed: Arc<Notify>,
-    _stop: oneshot::Sender<()>,
+    worker: Worker,
 }
 
 impl Evaluator {
     pub(super) fn start(context: Context) -> Self {
-        let (stop, stopped) = oneshot::channel();
-        let changed = Arc::new(Notify::new());
-        let (notified, own) = (Arc::clone(&changed), context.clone());
-        context.shared.env.clone().spawn(async move {
-            tokio::select! {
-                biased;
-                _ = stopped => {}
-                () = run(&context, &notified) => {}
-            }
-        });
-        Self { context: own, changed, _stop: stop }
+        Self { worker: Worker::start(&context, run), context }
     }
 
     pub(super) fn on_applied(&self) {
         if self.context.read(State::has_evaluations) {
-            self.changed.notify_one();
+            self.worker.wake();
         }
     }
 }
 
-async fn run(context: &Context, changed: &Notify) {
+async fn run(context: Context, changed: Arc<Notify>) {
     let (mut served, mut retry_at) = (GraphNo(0), Duration::ZERO);
     loop {
         let retry_in = retry_at.saturating_sub(context.clock.monotonic());
@@ -80,7 +70,7 @@ async fn run(context: &Context, changed: &Notify) {
         }
         let proposal = commands.iter().map(|command| Command::Flow(Box::new(command.clone()))).collect();
         let answers = context.shared.proposal_queue.propose(proposal).await.unwrap_or_default();
-        count(context, commands.iter().zip(&answers).filter(|(_, answer)| answer.is_ok()).map(|(command, _)| command));
+        count(&context, commands.iter().zip(&answers).filter(|(_, answer)| answer.is_ok()).map(|(command, _)| command));
         if !answers.iter().any(Result::is_ok) {
             sleep(RETRY_DELAY).await;
         }

@@ -11,11 +11,12 @@ use std::time::Duration;
 use antfarm_calendar::Calendar;
 use antfarm_model::{ContentDigest, Limits, Schedule, ScheduledTime, WallTime};
 use antfarm_scheduler::{Command, Event, GraphSource, PendingSchedule, Run, RunKind, ScheduleCommand, State};
-use tokio::sync::{Notify, oneshot};
+use tokio::sync::Notify;
 use tokio::time::sleep;
 
 use super::context::Context;
 use super::proposals::COMMAND_BYTES;
+use super::worker::Worker;
 use crate::capacity::Reservation;
 use crate::capacity::watermarks::{Demand, format_size};
 
@@ -31,23 +32,12 @@ const RETRY_DELAY: Duration = Duration::from_millis(250);
 /// A handle to the task that fires schedules. Dropping it stops the task.
 pub(super) struct Schedules {
     context: Context,
-    changed: Arc<Notify>,
-    _stop: oneshot::Sender<()>,
+    worker: Worker,
 }
 
 impl Schedules {
     pub(super) fn start(context: Context) -> Self {
-        let (stop, stopped) = oneshot::channel();
-        let changed = Arc::new(Notify::new());
-        let (notified, own) = (Arc::clone(&changed), context.clone());
-        context.shared.env.clone().spawn(async move {
-            tokio::select! {
-                biased;
-                _ = stopped => {}
-                () = run(&context, &notified) => {}
-            }
-        });
-        Self { context: own, changed, _stop: stop }
+        Self { worker: Worker::start(&context, run), context }
     }
 
     /// Wakes the task if an applied entry may have made a schedule due or a run startable.
@@ -57,7 +47,7 @@ impl Schedules {
             || events.iter().any(|event| matches!(event, Event::Graph { finished: true, .. }))
             || self.context.read(State::has_startable_run)
         {
-            self.changed.notify_one();
+            self.worker.wake();
         }
     }
 }
@@ -89,7 +79,7 @@ pub(crate) fn build_graph(
     Ok((bytes, demand))
 }
 
-async fn run(context: &Context, changed: &Notify) {
+async fn run(context: Context, changed: Arc<Notify>) {
     // While the cluster is out of capacity, runs stay queued and are tried again at this monotonic time.
     let mut retry_at = Duration::ZERO;
     loop {
@@ -110,7 +100,7 @@ async fn run(context: &Context, changed: &Notify) {
         let limits = context.settings.limits;
         let planned = context.shared.env.blocking(move || plan(&pending, now, &limits)).await;
         let count = planned.len();
-        let (commands, _reservation) = admit(context, planned).await;
+        let (commands, _reservation) = admit(&context, planned).await;
         if commands.len() < count {
             retry_at = context.clock.monotonic() + RETRY_DELAY;
         }

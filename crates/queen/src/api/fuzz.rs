@@ -1,7 +1,7 @@
 //! Fuzzes the decoders of request bodies, peer responses and configuration files.
 
 use antfarm_api::RequestKey;
-use antfarm_api::requests::{DecideRequest, MemberChangeRequest, TransferRequest};
+use antfarm_api::requests::{ApproveRequest, DecideRequest, MemberChangeRequest, RejectRequest, TransferRequest};
 use antfarm_api::views::LocalStatus;
 use antfarm_fuzzing::Target;
 use antfarm_model::{Limits, Manifest, WallTime, document};
@@ -112,6 +112,27 @@ fn arbitrary_decision_bodies_decode_without_panic_in_bounded_memory() {
             format!("{{\"verdict\":\"fail\",\"fence\":1,\"why\":\"\\n{}\"}}", "x".repeat(elements)).into()
         })
         .run(|bytes| json::<DecideRequest>(bytes).ok(), |_, request| drop(request));
+}
+
+#[test]
+fn arbitrary_approval_bodies_decode_without_panic_in_bounded_memory() {
+    let read = |bytes: &[u8]| {
+        let rejected = json::<RejectRequest>(bytes).map(|request| request.run).ok();
+        let approved = json::<ApproveRequest>(bytes).ok();
+        (rejected.is_some() || approved.is_some()).then_some(approved)
+    };
+    Target::new(FOLDER, "arbitrary_approval_bodies_decode_without_panic_in_bounded_memory")
+        .sample(r#"{"value": {"a": [1]}, "by": "ada", "why": "so", "run": 1}"#)
+        .sample(r#"{"by": "ada", "why": "so", "run": 2}"#)
+        .tokens(TOKENS)
+        .takes(GROWTH + 1)
+        .dense(|elements| format!("{{\"value\":{}", "[".repeat(elements)).into())
+        .dense(|elements| format!("{{\"why\":\"\\n{}\"}}", "x".repeat(elements)).into())
+        .run(read, |_, approved| {
+            if let Some(value) = approved.and_then(|request| request.value) {
+                serde_json::from_str::<serde::de::IgnoredAny>(value.as_str()).expect("the result is JSON");
+            }
+        });
 }
 
 #[test]

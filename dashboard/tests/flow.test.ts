@@ -87,6 +87,8 @@ test("a cancellation cleans up if asked, and the clean-up can be stopped", async
     use: { approval: { prompt: "Done?" } },
     destroy: { run: until("end"), when: "always", after: ["use"] },
   });
+  await page.goto("#/graphs");
+  await expect(page.getByRole("row", { name: "vm" })).toContainText("needs approval");
   await page.goto("#/graphs/vm");
   await page.getByRole("button", { name: "Cancel" }).click();
   await expect(page.getByLabel("Clean up")).not.toBeChecked();

@@ -86,7 +86,7 @@ fn describe(operation: Operation, op: &mut Builder<'_>) {
         O::ShowRestore => op.query::<crate::requests::RestoreQuery>().json::<views::RestoreReview>(),
         O::TransferLeadership => op.body::<TransferRequest>().json::<views::Transferred>(),
         O::UpgradeCluster => op.json::<views::Upgraded>(),
-        O::ListGraphs => op.page_by_state::<GraphState>().query::<GraphFilter>().json::<views::GraphPage>(),
+        O::ListGraphs => op.page_by_state::<GraphState>().query::<GraphFilter>().json::<views::ListedGraphPage>(),
         O::SubmitGraph => graph_body(op).submit_query().query::<BundleQuery>().json::<views::GraphView>().or_created(),
         O::ShowGraph => op.query::<GraphQuery>().query::<CommonQuery>().json::<views::GraphReport>(),
         O::DeleteGraph | O::DeleteTool | O::RemoveForager => op.empty("204", "Removed."),

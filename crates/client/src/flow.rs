@@ -2,7 +2,7 @@
 
 use antfarm_api::Operation;
 use antfarm_api::requests::{ApproveRequest, Page, RejectRequest};
-use antfarm_api::views::{DecidedNode, GraphView, ListedNodePage, PendingPage};
+use antfarm_api::views::{DecidedNode, GraphView, ListedGraphPage, ListedNodePage, PendingPage};
 use hyper::StatusCode;
 use serde_json::json;
 
@@ -34,6 +34,11 @@ impl Client {
         let Some(cleanup) = cleanup else { return self.cancel(id).await };
         let target = with_query(&path(Operation::CancelGraph, &[id]), &[("cleanup", Some(cleanup.to_string()))]);
         self.post(target, &json!({})).await.map_err(|error| error.or_old_queen(StatusCode::BAD_REQUEST.as_u16()))
+    }
+
+    /// Like [`graphs`](Self::graphs), with each graph's numbers of tolerated failures and pending approvals.
+    pub async fn graphs_with_flow(&self, page: &Page) -> Result<ListedGraphPage, ClientError> {
+        self.read(paged(page, Operation::ListGraphs.path())).await
     }
 
     /// Like [`nodes`](Self::nodes), with each node's condition, approval and sub-graph. `parent` is described in

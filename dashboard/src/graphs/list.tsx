@@ -9,7 +9,7 @@ import { usePoll } from "../api/poll";
 import type { Schemas } from "../api/types";
 import { Empty, Loaded } from "../components/feedback";
 import { Pager, StateFilter, Table } from "../components/layout";
-import { Badge, ProgressBar, refine } from "../components/state";
+import { Badge, ProgressBar, refine, toleratesAll } from "../components/state";
 import { count, duration, time } from "../format";
 import { link, linkWith, route } from "../router";
 
@@ -33,8 +33,8 @@ export function Elapsed({ graph: { submitted_at, finished_at } }: { graph: Schem
 
 export function Graphs({ archived = false }: { archived?: boolean }): JSX.Element {
   const { search, state, after } = route.value.query;
-  const load = async (): Promise<Schemas["GraphPage"]> => {
-    const page: Schemas["GraphPage"] = { graphs: [], next: after };
+  const load = async (): Promise<Schemas["ListedGraphPage"]> => {
+    const page: Schemas["ListedGraphPage"] = { graphs: [], next: after };
     for (let requests = 0; requests < MAX_REQUESTS; requests++) {
       const limit = PAGE_SIZE - page.graphs.length;
       const query = {
@@ -128,9 +128,12 @@ export function Search({ label }: { label: string }): JSX.Element {
   );
 }
 
-function Row({ graph, archived }: { graph: Schemas["Graph"]; archived: boolean }): JSX.Element {
+function Row({ graph, archived }: { graph: Schemas["ListedGraph"]; archived: boolean }): JSX.Element {
   const { id, state } = graph;
-  const nodes = refine(graph.nodes, { tolerated: state === "succeeded" });
+  const nodes = refine(graph.nodes, {
+    tolerated: state === "succeeded" || toleratesAll(graph),
+    approvals: graph.flow?.approvals,
+  });
   const others = [
     nodes.skipped > 0 && `${count(nodes.skipped)} not needed`,
     nodes.tolerated > 0 && `${count(nodes.tolerated)} tolerated`,
@@ -141,7 +144,8 @@ function Row({ graph, archived }: { graph: Schemas["Graph"]; archived: boolean }
         <a href={link(["graphs", archived ? `${id}@${graph.number}` : id])}>{id}</a>
       </th>
       <td>
-        <Badge state={state} /> {nodes.needs_decision > 0 && <Badge state="needs_decision" />}
+        <Badge state={state} /> {nodes.needs_decision > 0 && <Badge state="needs_decision" />}{" "}
+        {nodes.needs_approval > 0 && <Badge state="needs_approval" />}
       </td>
       <td class="wide">
         <ProgressBar counts={nodes} />

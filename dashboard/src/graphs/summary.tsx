@@ -3,7 +3,7 @@
 import type { JSX } from "preact";
 import type { Schemas } from "../api/types";
 import { Bundle } from "../components/download";
-import { isFailure, present, ProgressBar, refine } from "../components/state";
+import { isFailure, present, ProgressBar, refine, toleratesAll } from "../components/state";
 import { count, plural, time, words } from "../format";
 import { link, linkWith, nodeLink } from "../router";
 import { Elapsed } from "./list";
@@ -11,21 +11,13 @@ import { Trouble } from "./trouble";
 
 export function Summary({ graph }: { graph: Schemas["GraphReport"] }): JSX.Element {
   const { nodes, troubles = [], run = 1, submitted_by, max_parallel, masked_results } = graph;
-  const {
-    children,
-    tolerated = 0,
-    tolerated_failures = [],
-    failed_parents = 0,
-    approvals = 0,
-    pending_approvals = [],
-  } = graph.flow ?? {};
-  const toleratesAll = tolerated > 0 && nodes.failed + nodes.expired === tolerated + failed_parents;
+  const { children, tolerated = 0, tolerated_failures = [], approvals = 0, pending_approvals = [] } = graph.flow ?? {};
   return (
     <section class="card" aria-label="Summary">
-      <ProgressBar counts={refine(nodes, { tolerated: toleratesAll, approvals })} />
+      <ProgressBar counts={refine(nodes, { tolerated: toleratesAll(graph), approvals })} />
       <p class="legend">
         {present(refine(nodes, { approvals })).map(([state, number]) => {
-          const isTolerated = toleratesAll && isFailure(state);
+          const isTolerated = toleratesAll(graph) && isFailure(state);
           const list =
             state === "needs_approval"
               ? link(["pending"], { graph: graph.id })

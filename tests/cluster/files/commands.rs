@@ -55,17 +55,20 @@ fn when_ready(dev: &Dev, arguments: &[&str]) -> Finished {
 #[test]
 fn dev_exec_runs_a_graph_with_files_and_its_outputs_survive_a_restart() {
     let project = project();
+    let each = "each: {for_each: [1], graph: {nodes: {go: {run: echo child > note, outputs: note}}}}";
+    project.write("train.yaml", &format!("{TRAIN}  {each}\n"));
     let (graph, out) = (path(&project, "train.yaml"), path(&project, "out"));
     let dev = Dev::start_exclusive(&["--allow-shell", "--exec", &graph]);
     let (base, dir) = (dev.ports.base().to_string(), dev.folder());
     assert_mentions(
         &dev.running.finish().exits(0),
-        &["a bundle of 2 files", "fetch, fit stored outputs", "--download DIR"],
+        &["a bundle of 2 files", "fetch, fit, each.0.go stored outputs", "--download DIR"],
     );
 
     let again = ["dev", "--base-port", &base, "--dir", &dir, "--allow-shell", "--exec", &graph, "--download", &out];
     assert_mentions(&Command::antfarm(again).within(GRAPH_TIMEOUT).run().exits(0), &["nothing runs again"]);
     assert_eq!(read(&project, "out/train/fit/model.json"), "1000\n");
+    assert_eq!(read(&project, "out/train/each.0.go/note"), "child\n");
     assert_eq!(read(&project, "out/train/fetch/rows.txt").lines().count(), 1_000);
 }
 

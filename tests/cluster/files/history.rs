@@ -9,7 +9,7 @@ use serde_json::json;
 use super::s3_server::S3Server;
 use super::site::{Site, utf8};
 use super::stored_logs::with_store;
-use crate::support::fixtures::{GRAPH_TIMEOUT, single};
+use crate::support::fixtures::GRAPH_TIMEOUT;
 
 /// Configures a cluster of one queen that keeps finished graphs as briefly as possible.
 fn forgetful(s3: &S3Server) -> Site {
@@ -70,15 +70,29 @@ fn a_restored_cluster_continues_the_history_including_what_was_archived_after_it
 fn with_a_backup_url_the_archive_and_its_logs_are_outside_the_foragers_store() {
     let shared = Scratch::new();
     let settings = format!("retention.finished = '5s'\nbackup.url = 'file://{}'", shared.path("private").display());
-    let cluster = with_store(&shared, &settings, "").script("greet", "echo hello >&2; echo 1").start();
+    let cluster =
+        with_store(&shared, &settings, "allow_shell = true").script("greet", "echo hello >&2; echo 1").start();
     cluster.put_tool("greet", r#"{"cost_class": "io", "effects": "pure"}"#);
-    cluster.submit(&single("g", "greet", &json!(null)));
+    let child =
+        json!({"result": {"$ref": "go"}, "nodes": {"go": {"run": "echo child >&2; echo 1 > note", "outputs": "note"}}});
+    cluster
+        .submit(&json!({"id": "g", "nodes": {"only": {"tool": "greet"}, "each": {"for_each": [1], "graph": child}}}));
     wait_until("the graph to be archived", GRAPH_TIMEOUT, || {
         ensure!(cluster.graph("g")?["archived"] == true, "it is in the state");
         Ok(())
     });
     cluster.foragers()[0].kill();
     assert_eq!(cluster.antfarm(&["node", "logs", "g/only"]).exits(0).stdout, "hello\n");
+    for (command, text) in [
+        ("graph show g --parent each[0]", "each.0.go"),
+        ("node show g/each.0.go", "each[0]"),
+        ("node logs g/each[0].go", "child"),
+    ] {
+        let printed = cluster.antfarm(&command.split(' ').collect::<Vec<_>>()).exits(0);
+        assert!(printed.stdout.contains(text), "{command}: {}", printed.stdout);
+        assert!(!printed.stderr.contains("node files"), "{command}: {}", printed.stderr);
+    }
+    assert!(cluster.antfarm(&["node", "files", "g/each"]).exits(4).stderr.contains("has no files"));
     assert!(shared.path("private/archive").exists() && !shared.path("store/archive").exists());
 }
 

@@ -42,4 +42,13 @@ fn a_waiting_submission_names_its_approval_once_and_answers_survive_a_killed_lea
     assert!(cluster.antfarm(&["node", "show", "g/ask"]).exits(0).stdout.contains("by ada: tested"));
     assert!(cluster.antfarm(&["node", "logs", "g/each"]).exits(0).stdout.contains("spoiled"));
     let _ = cluster.antfarm(&["node", "reject", "g/ask"]).exits(4);
+    let list = cluster.antfarm(&["graph", "list"]).exits(0).stdout;
+    let row: Vec<_> = list.lines().skip(1).flat_map(str::split_whitespace).take(6).collect();
+    assert_eq!(row, ["g", "succeeded", "6", "6", "0", "0"]);
+
+    cluster.submit(&serde_json::json!({"id": "no", "nodes": {"ask": {"approval": {"prompt": "Go?"}}}}));
+    let _ = cluster.antfarm(&["node", "reject", "no/ask"]).exits(0);
+    let hints = cluster.antfarm(&["graph", "wait", "no"]).exits(1).stderr
+        + &cluster.antfarm(&["node", "explain", "no/ask"]).exits(0).stderr;
+    assert!(hints.contains("node explain no/ask") && !hints.contains("node logs"), "{hints}");
 }

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{NodeView, StateRange, TroubleView};
+use super::{GraphView, NodeView, StateRange, TroubleView};
 use crate::PendingKind;
 
 /// A graph's sub-graphs, tolerated failures, approvals and clean-up. Fields that are 0, false or empty are omitted.
@@ -37,6 +37,53 @@ pub struct GraphFlow {
     /// The first five of those approvals.
     #[serde(default, skip_serializing_if = "is_default")]
     pub pending_approvals: Vec<PendingView>,
+    /// The ids of the graph's `troubles` that failed without an attempt, such as a rejected approval. They have no log.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub without_attempt: Vec<String>,
+}
+
+/// The part of a graph's `flow` that qualifies its instance counts. Fields that are 0 are omitted.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[non_exhaustive]
+pub struct FlowCounts {
+    /// The number of instances that failed or expired in or below an optional node, excluding `failed_parents`.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub tolerated: u32,
+    /// The number of instances that failed or expired because a node of their sub-graph did.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub failed_parents: u32,
+    /// The number of approvals that wait for an answer.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub approvals: u32,
+}
+
+impl From<GraphFlow> for FlowCounts {
+    fn from(GraphFlow { tolerated, failed_parents, approvals, .. }: GraphFlow) -> Self {
+        Self { tolerated, failed_parents, approvals }
+    }
+}
+
+/// A graph in a list.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub struct ListedGraph {
+    /// The graph.
+    #[serde(flatten)]
+    pub graph: GraphView,
+    /// Its tolerated failures and pending approvals; omitted if empty.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub flow: FlowCounts,
+}
+
+/// One page of current graphs.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub struct ListedGraphPage {
+    /// The graphs on this page.
+    pub graphs: Vec<ListedGraph>,
+    /// The `after` parameter for the next page; null on the last page.
+    pub next: Option<String>,
 }
 
 /// What decides whether and how a node runs. Fields that do not apply are omitted.

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use antfarm_model::document::{self, Key, ReadOptions, ScheduleFile, Tree, Value};
+use antfarm_model::document::{self, Listed, ReadOptions, ScheduleFile, Tree};
 use antfarm_model::{DEFAULT_BUNDLE_BYTES, Fault, GraphDefinition, Limits, MAX_BUNDLE_BYTES, Manifest, WallTime};
 use clap::Args;
 use serde_json::json;
@@ -195,40 +195,13 @@ fn invalid_schedule(name: &str, errors: &[FileError]) -> (serde_json::Value, Str
 }
 
 fn unknown_tools(tree: &Tree<'_>, known: &BTreeSet<String>) -> Vec<Fault> {
-    let Some(nodes) = field(tree, "nodes") else { return Vec::new() };
-    let nodes: Vec<(String, &Tree<'_>)> = match &nodes.value {
-        Value::Map(entries) => entries.iter().map(|(key, node)| (format!("nodes.{}", key.text), node)).collect(),
-        Value::List(items) => items.iter().enumerate().map(|(index, node)| (format!("nodes[{index}]"), node)).collect(),
-        Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => return Vec::new(),
-    };
-    let unknown = |(path, node): (String, &Tree<'_>)| {
-        let tool = field(node, "tool")?;
-        let Value::String(name) = &tool.value else { return None };
-        (!known.contains(&**name)).then(|| Fault {
-            path: format!("{path}.tool"),
-            position: Some(tool.position),
-            message: unknown(name, known),
-        })
-    };
-    let all = |(path, node): (String, &Tree<'_>)| match field(node, "graph") {
-        Some(graph) => unknown_tools(graph, known)
-            .into_iter()
-            .map(|it| Fault { path: format!("{path}.graph.{}", it.path), ..it })
-            .collect(),
-        None => Vec::from_iter(unknown((path, node))),
-    };
-    nodes.into_iter().flat_map(all).take(document::MAX_FAULTS).collect()
+    document::unknown_tools(tree, Listed::ByIndex, |name| (!known.contains(name)).then(|| unknown(name, known)))
 }
 
 fn unknown(name: &str, known: &BTreeSet<String>) -> String {
     let suggestion = document::did_you_mean(name, known.iter().map(String::as_str));
     let listed: Vec<&str> = known.iter().map(String::as_str).collect();
     format!("no tool is named {name:?}; known tools: {}{suggestion}", listed.join(", "))
-}
-
-fn field<'t>(tree: &'t Tree<'_>, name: &str) -> Option<&'t Tree<'t>> {
-    let Value::Map(entries) = &tree.value else { return None };
-    entries.iter().find(|(Key { text, .. }, _)| text == name).map(|(_, value)| value)
 }
 
 /// The report of a valid file, as JSON and as text.

@@ -72,7 +72,7 @@ impl FromStr for NodePath {
         };
         let numbered = graph.split_once('@').filter(|(_, number)| number.parse::<u64>().is_ok());
         Name::new(numbered.map_or(graph, |(id, _)| id)).map_err(|why| format!("the graph: {why}"))?;
-        let node: InstanceName = node.parse().map_err(|why| format!("the node: {why}"))?;
+        let node = InstanceName::with_parents(node).map_err(|why| format!("the node: {why}"))?;
         Ok(Self { graph: graph.to_owned(), node: node.to_string() })
     }
 }

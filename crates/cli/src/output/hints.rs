@@ -1,6 +1,6 @@
 //! Suggests the next commands for a graph, depending on its state.
 
-use antfarm_client::views::GraphView;
+use antfarm_client::views::{GraphFlow, GraphView};
 
 use crate::output::outcome::Finished;
 use crate::table;
@@ -9,7 +9,7 @@ use crate::table;
 const MAX_ID_CHARS: usize = 128;
 
 /// Suggested commands, one per line and ready to paste. Empty if the user can only wait.
-pub(crate) fn of(graph: &GraphView) -> String {
+pub(crate) fn of(graph: &GraphView, flow: &GraphFlow) -> String {
     let (id, nodes) = (&graph.id, &graph.nodes);
     let mut hints = Vec::new();
     let first = |state: &str| graph.troubles.iter().find(|trouble| trouble.state == state);
@@ -17,7 +17,9 @@ pub(crate) fn of(graph: &GraphView) -> String {
         hints.push(format!("decide:       antfarm node explain {}", path(id, &trouble.id)));
     }
     if let Some(trouble) = first("failed").filter(|_| nodes.needs_decision == 0) {
-        hints.push(format!("inspect it:   antfarm node explain {0}; antfarm node logs {0}", path(id, &trouble.id)));
+        let path = path(id, &trouble.id);
+        let logs = (!flow.without_attempt.contains(&trouble.id)).then(|| format!("; antfarm node logs {path}"));
+        hints.push(format!("inspect it:   antfarm node explain {path}{}", logs.unwrap_or_default()));
     }
     match graph.state.as_str() {
         "succeeded" => hints.push(format!("its results:  antfarm graph results {id}")),
@@ -34,16 +36,23 @@ pub(crate) fn of(graph: &GraphView) -> String {
 }
 
 /// Like [`of`], for an archived graph that the user named as `reference`.
-pub(crate) fn of_archived(reference: &str, graph: &GraphView) -> String {
+pub(crate) fn of_archived(reference: &str, graph: &GraphView, flow: &GraphFlow) -> String {
     match graph.troubles.iter().find(|trouble| trouble.state == "failed") {
-        Some(trouble) => format!("  inspect it:   antfarm node logs {}\n", path(reference, &trouble.id)),
+        Some(trouble) => {
+            let command = if flow.without_attempt.contains(&trouble.id) { "show" } else { "logs" };
+            format!("  inspect it:   antfarm node {command} {}\n", path(reference, &trouble.id))
+        }
         None => format!("  its results:  antfarm graph results {reference}\n"),
     }
 }
 
 /// Like [`of`], for a finished graph that may be archived.
 pub(crate) fn of_finished(reference: &str, finished: &Finished) -> String {
-    if finished.is_archived { of_archived(reference, &finished.graph) } else { of(&finished.graph) }
+    if finished.is_archived {
+        of_archived(reference, &finished.graph, &finished.flow)
+    } else {
+        of(&finished.graph, &finished.flow)
+    }
 }
 
 /// The next graph id in the series `nightly`, `nightly-2`, `nightly-3`.

@@ -56,6 +56,7 @@ async fn an_answer_is_validated_and_its_value_becomes_the_result() {
         ("a", r#"{"run": 2}"#, "conflict", "run"),
         ("work", "", "conflict", "no approval"),
         ("sub.ask", "", "conflict", "the sub-graph of sub has not started"),
+        ("sub.ask", "", "conflict", "this answer was not kept; send it again once"),
         ("other", "", "not-found", "no node other"),
     ] {
         assert_refused(post(node, body).await, kind, phrase).await;

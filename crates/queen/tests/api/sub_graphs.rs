@@ -36,11 +36,12 @@ async fn views_lead_from_a_parent_to_its_failed_node_and_skip_discarded_sub_grap
         a: {approval: {prompt: A}}, b: {after: a, approval: {prompt: B}}}}}}}";
     submit(&cluster, graph).await;
     await_pending(&client, 2).await;
-    client.reject("g", "each.1.a", &RejectRequest::default()).await.expect("it waits");
+    client.reject("g", "each[1].a", &RejectRequest::default()).await.expect("it waits");
     approve(&client, "each.0.a", "1").await;
     approve(&client, "each.0.b", "2").await;
     let report = finished(&client).await;
     assert_eq!((ids(&report.details.graph.troubles), report.flow.failed_parents), (vec!["each.1.a"], 1));
+    assert_eq!(report.flow.without_attempt, ["each.1.a"]);
     let flow = async |node| client.node_report("g", node).await.expect("it exists").flow;
     assert_eq!(ids(flow("each").await.sub_graph.expect("it has one").failure.as_slice()), ["each.1.a"]);
     assert_eq!(flow("each.1.a").await.parent.as_deref(), Some("each[1]"));
@@ -77,6 +78,8 @@ async fn conditions_show_their_values_and_optional_failures_are_not_troubles() {
         read(&client, "/v1/graphs/g/progress").await.expect("it exists").json().expect("JSON");
     let marks: Vec<_> = progress.ranges.iter().map(|it| (it.approvals, it.tolerated)).collect();
     assert_eq!(marks, [(0, false), (1, false), (0, true), (0, false)]);
+    let row = client.graphs_with_flow(&Page::first()).await.expect("it lists").graphs[0].flow;
+    assert_eq!((row.approvals, row.tolerated, row.failed_parents), (2, 1, 0));
     approve(&client, "some[1]", "7").await;
     client.reject("g", "sub.a", &RejectRequest::default()).await.expect("it waits");
     let GraphReport { details, flow, .. } = finished(&client).await;
@@ -120,4 +123,53 @@ async fn a_parent_serves_the_files_of_its_sub_graphs_under_its_own_indexes() {
     }
     let file = read(&client, "/v1/graphs/g/nodes/each/files/content?path=1/out").await;
     assert_eq!(file.expect("it exists").text(), "rows");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_retry_of_an_earlier_run_changes_nothing_whatever_node_it_names() {
+    let cluster = Cluster::of(1, &[]).await;
+    let client = cluster.client();
+    submit(
+        &cluster,
+        "{id: g, nodes: {a: {approval: {prompt: A}}, s: {after: a, graph: {nodes: {b: {tool: echo, if: false}}}}}}",
+    )
+    .await;
+    approve(&client, "a", "1").await;
+    finished(&client).await;
+    let retry = async |run, from: &str| {
+        let request = RetryRequest { run: Some(run), from: Some(from.to_owned()), ..RetryRequest::default() };
+        client.retry("g", &request).await.map(|retried| (retried.run, retried.new))
+    };
+    assert_eq!(retry(1, "a").await, Ok((2, true)));
+    for from in ["a", "s.b", "absent"] {
+        assert_eq!(retry(1, from).await, Ok((2, false)), "{from}");
+    }
+    assert!(retry(2, "absent").await.expect_err("it is the current run").is_problem(ProblemType::NotFound));
+}
+
+#[tokio::test(start_paused = true)]
+async fn unmet_labels_in_a_sub_graph_get_a_warning() {
+    let cluster = Cluster::of(1, &[]).await;
+    let graph =
+        "{id: g, nodes: {s: {graph: {nodes: [{id: t, graph: {nodes: {a: {tool: echo, requires: {gpu: x}}}}}]}}}}";
+    let warnings = cluster.client().submit(graph, "application/yaml").await.expect("it is valid").graph.warnings;
+    assert!(
+        matches!(&warnings[..], [one] if one.path == "nodes.s.graph.nodes.t.graph.nodes.a.requires"),
+        "{warnings:?}"
+    );
+}
+
+#[tokio::test(start_paused = true)]
+async fn only_a_skipped_join_and_its_successors_are_pointed_to_none_failed() {
+    let cluster = Cluster::of(1, &[]).await;
+    let client = cluster.client();
+    let graph = "{id: g, nodes: {a: {approval: {prompt: A}}, b: {tool: echo, if: false}, c: {tool: echo, after: b},
+        join: {tool: echo, after: [a, c]}, last: {tool: echo, after: join}}}";
+    submit(&cluster, graph).await;
+    approve(&client, "a", "1").await;
+    finished(&client).await;
+    let advice = Some("if join should run although a branch before it is skipped, give it `when: none_failed`");
+    for (node, change) in [("b", None), ("c", None), ("join", advice), ("last", advice)] {
+        assert_eq!(client.explain("g", node).await.expect("it exists").change.as_deref(), change, "{node}");
+    }
 }

@@ -1,5 +1,6 @@
 //! `antfarm graph list`: the graphs of a cluster.
 
+use antfarm_client::views::{FlowCounts, ListedGraph};
 use antfarm_client::{Client, Page};
 use clap::Args;
 use serde_json::json;
@@ -38,25 +39,26 @@ pub(super) struct List {
 impl List {
     pub(super) async fn run(&self, client: &Client, console: &Console) -> anyhow::Result<Exit> {
         let fetch = async |page: &Page| {
-            let list = if self.archived {
-                client.archived_graphs(page, self.search.as_deref()).await?
-            } else {
-                client.graphs(page).await?
-            };
-            Ok((list.graphs, list.next))
+            if !self.archived {
+                return client.graphs_with_flow(page).await.map(|list| (list.graphs, list.next));
+            }
+            let list = client.archived_graphs(page, self.search.as_deref()).await?;
+            let rows = list.graphs.into_iter().map(|graph| ListedGraph { graph, flow: FlowCounts::default() });
+            Ok((rows.collect(), list.next))
         };
         let first = Page { state: self.state.clone(), ..Page::default() };
         let (graphs, more) = pages::up_to(first, self.limit, fetch).await?;
         let mut table = Table::new(&["graph", "state", "nodes", "done", "running", "failed", "submitted", "finished"]);
-        for graph in &graphs {
+        for row @ ListedGraph { graph, .. } in &graphs {
+            let (done, failed) = done_and_failed(row);
             let (nodes, finished) = (&graph.nodes, or_dash(graph.finished_at.as_ref()));
             table.row([
                 if self.archived { format!("{}@{}", graph.id, graph.number) } else { graph.id.clone() },
                 graph.state.clone(),
                 nodes.total.to_string(),
-                (nodes.succeeded + outcome::not_needed(graph)).to_string(),
+                done.to_string(),
                 nodes.running.to_string(),
-                nodes.failed.to_string(),
+                failed.to_string(),
                 graph.submitted_at.clone(),
                 finished,
             ]);
@@ -73,4 +75,14 @@ impl List {
         }
         Ok(Exit::Done)
     }
+}
+
+/// Counts a tolerated failure as done, and a failure in a sub-graph only once.
+fn done_and_failed(ListedGraph { graph, flow }: &ListedGraph) -> (u32, u32) {
+    let (nodes, excused) = (&graph.nodes, flow.tolerated + flow.failed_parents);
+    if graph.state == "succeeded" {
+        // An archived row has no `flow`, but every failure of a graph that succeeded was tolerated.
+        return (nodes.succeeded + outcome::not_needed(graph) + excused.max(nodes.failed), 0);
+    }
+    (nodes.succeeded + flow.tolerated, nodes.failed.min((nodes.failed + nodes.expired).saturating_sub(excused)))
 }

@@ -55,7 +55,11 @@ impl Show {
             report.flow = finished.flow;
         }
         let (graph, by) = (&report.details.graph, Some(&report));
-        let hints = if report.archived { hints::of_archived(&self.id, graph) } else { hints::of(graph) };
+        let hints = if report.archived {
+            hints::of_archived(&self.id, graph, &report.flow)
+        } else {
+            hints::of(graph, &report.flow)
+        };
         if !self.nodes && self.state.is_none() && self.parent.is_none() {
             console.result(&report, || summary(graph, &report.flow, by))?;
             console.hint(&hints);

@@ -30,10 +30,23 @@ impl Explain {
             brief.explanation = excerpt::of_failure(&explanation.explanation, &self.node.graph, &explanation.id);
         }
         console.result(&explanation, || text(&brief))?;
-        if explanation.state() == InstanceState::Failed && brief == explanation {
+        if explanation.state() == InstanceState::Failed
+            && brief == explanation
+            && !console.json()
+            && has_log(client, &self.node.graph, &explanation.id).await
+        {
             console.hint(&format!("  its log: antfarm node logs {}", hints::path(&self.node.graph, &explanation.id)));
         }
         Ok(Exit::Done)
+    }
+}
+
+/// Whether the instance, or the one that failed in its sub-graph, had an attempt.
+async fn has_log(client: &Client, graph: &str, node: &str) -> bool {
+    let Ok(report) = client.node_report(graph, node).await else { return false };
+    match report.flow.sub_graph.and_then(|it| it.failure) {
+        Some(failure) => client.node(graph, &failure.id).await.is_ok_and(|node| node.attempts > 0),
+        None => report.details.node.attempts > 0,
     }
 }
 

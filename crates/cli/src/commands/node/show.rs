@@ -47,7 +47,11 @@ impl Show {
         };
         let document = Document { node: &view, attempt_list: &page.attempts, older_attempts: &page.older };
         console.result(&document, || format!("{}{}", summary(&view), listing(&page)))?;
-        if view.stored.outputs.is_some() {
+        // The archive keeps no files.
+        if view.stored.outputs.is_some()
+            && !console.json()
+            && !client.graph_report(graph).await.is_ok_and(|it| it.archived)
+        {
             console.hint(&format!("  its outputs: antfarm node files {}", hints::path(graph, node)));
         }
         if let Some(sub_graph) = view.flow.sub_graph.as_ref().filter(|it| it.started > 0) {

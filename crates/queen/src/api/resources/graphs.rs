@@ -17,7 +17,7 @@ use std::time::Duration;
 
 use antfarm_api::GraphState;
 use antfarm_api::requests::{GraphFilter, GraphQuery, NoQuery, Order, Page};
-use antfarm_api::views::{GraphDetails, GraphPage, GraphReport, GraphView};
+use antfarm_api::views::{FlowCounts, GraphDetails, GraphReport, GraphView, ListedGraph, ListedGraphPage};
 use antfarm_model::{GraphNo, Span};
 use antfarm_scheduler::{Command, Drill, GraphRecord};
 use axum::Json;
@@ -39,14 +39,14 @@ pub(crate) const MAX_WAIT: Span = Span::from_secs(60);
 const MAX_SEARCHED: usize = 10_000;
 
 /// Lists graphs by submission time. The `after` cursor is a graph's sequence number.
-pub(crate) async fn list(api: Api, uri: Uri) -> Result<Json<GraphPage>, Problem> {
+pub(crate) async fn list(api: Api, uri: Uri) -> Result<Json<ListedGraphPage>, Problem> {
     let (page, filter): (Page, GraphFilter) = split_query(&uri, &GraphFilter::KEYS)?;
     let limit = page_limit(&page)?;
     let wanted = state_filter(&page, GraphState::ALL)?;
     let after = page.after.as_deref().map(str::parse::<u64>).transpose();
     let after = after.map_err(|_| Problem::bad_request("after must be the `next` value of the previous page"))?;
     let search = filter.search.unwrap_or_default();
-    let (graphs, next) = api.shared.replica.read(|state| {
+    let (rows, next) = api.shared.replica.read(|state| {
         let candidates: Box<dyn Iterator<Item = &GraphRecord>> = match filter.order {
             Order::Oldest => Box::new(state.graphs_from(GraphNo(after.unwrap_or(0).saturating_add(1)))),
             Order::Newest => Box::new(state.graphs_before(GraphNo(after.unwrap_or(u64::MAX))).rev()),
@@ -60,12 +60,18 @@ pub(crate) async fn list(api: Api, uri: Uri) -> Result<Json<GraphPage>, Problem>
             if wanted.is_none_or(|wanted| wanted == graph.state().to_api())
                 && contains_ignoring_case(graph.shape().graph().id.as_str(), &search)
             {
-                graphs.push(graph_view(graph));
+                graphs.push((graph_view(graph), GraphSnapshot::for_flow_counts(state, graph)));
             }
         }
         (graphs, None)
     });
-    Ok(Json(GraphPage { graphs, next: next.map(|last| last.0.to_string()) }))
+    let needs_counting = rows.iter().any(|(_, snapshot)| snapshot.is_some());
+    let rows = rows.into_iter().map(|(graph, snapshot)| ListedGraph {
+        graph,
+        flow: snapshot.map_or_else(FlowCounts::default, |it| it.graph_flow().into()),
+    });
+    let graphs = if needs_counting { api.shared.env.blocking(move || rows.collect()).await } else { rows.collect() };
+    Ok(Json(ListedGraphPage { graphs, next: next.map(|last| last.0.to_string()) }))
 }
 
 pub(super) fn contains_ignoring_case(id: &str, part: &str) -> bool {
@@ -88,8 +94,13 @@ pub(crate) async fn show(
     let (number, archived) = (snapshot.graph.no, snapshot.archived.as_deref());
     let submitted_by = api.read_source(archived, |state| state.submitter(number).map(ToString::to_string));
     let is_archived = archived.is_some();
-    let (graph, masked_results, flow) =
-        api.build_view(snapshot, |it| (it.graph_view(), it.masked_results(), it.graph_flow())).await;
+    let (graph, masked_results, flow) = api
+        .build_view(snapshot, |it| {
+            let (graph, mut flow) = (it.graph_view(), it.graph_flow());
+            flow.without_attempt = it.without_attempt(&graph.troubles);
+            (graph, it.masked_results(), flow)
+        })
+        .await;
     let mut view = GraphReport::from(GraphDetails { graph, submitted_by, run, max_parallel });
     view.masked_results = masked_results;
     view.flow = flow;

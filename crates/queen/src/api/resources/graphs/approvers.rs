@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use antfarm_model::document::Listed;
 use antfarm_model::{Fault, GraphDefinition, Name, TokenRole};
-use serde_json::Value;
 
 use crate::api::Api;
 
@@ -22,25 +22,15 @@ impl Approvers {
             for token in options.approval().iter().flat_map(|approval| &approval.tokens) {
                 approvers.add(token.clone(), &path);
             }
-            if let Some(Ok(document)) = options.sub_graph().map(|graph| serde_json::from_str(&graph.document)) {
-                approvers.add_sub_graph(&document, &path);
+            if let Some(graph) = options.sub_graph() {
+                graph.for_each_node(|node| {
+                    for token in node.approvers().unwrap_or_default() {
+                        approvers.add(token, &format!("{path}.graph.{}", node.path(Listed::ById)));
+                    }
+                });
             }
         }
         approvers
-    }
-
-    /// A token that comes from a parameter is not a valid name yet, and is not checked.
-    fn add_sub_graph(&mut self, graph: &Value, parent: &str) {
-        let named = graph["nodes"].as_object().into_iter().flatten().map(|(id, node)| (id.as_str(), node));
-        let listed = graph["nodes"].as_array().into_iter().flatten();
-        for (id, node) in named.chain(listed.filter_map(|node| Some((node["id"].as_str()?, node)))) {
-            let (path, tokens) = (format!("{parent}.graph.nodes.{id}"), &node["approval"]["tokens"]);
-            let tokens = tokens.as_array().map_or(std::slice::from_ref(tokens), Vec::as_slice);
-            for token in tokens.iter().filter_map(|token| Name::new(token.as_str()?).ok()) {
-                self.add(token, &path);
-            }
-            self.add_sub_graph(&node["graph"], &path);
-        }
     }
 
     fn add(&mut self, token: Name, path: &str) {

@@ -1,8 +1,12 @@
 //! Builds the views of conditions, sub-graphs, optional nodes, approvals and clean-up.
 
-use antfarm_api::views::{AnswerView, ApprovalView, ConditionValue, ConditionView, GraphFlow, NodeFlow, SubGraphView};
+use antfarm_api::views::{
+    AnswerView, ApprovalView, ConditionValue, ConditionView, GraphFlow, NodeFlow, SubGraphView, TroubleView,
+};
 use antfarm_model::{Name, NodeNo, OnCancel, When};
-use antfarm_scheduler::{ApprovalAnswer, Child, ConditionState, GraphState, InstanceState, Instances, Stage};
+use antfarm_scheduler::{
+    ApprovalAnswer, Child, ConditionState, GraphRecord, GraphState, InstanceState, Instances, Stage, State,
+};
 
 use super::snapshot::{GraphSnapshot, MAX_LISTED, NodeRef};
 use crate::api::http::problem::Problem;
@@ -17,6 +21,23 @@ pub(super) enum Excuse {
 }
 
 impl GraphSnapshot {
+    /// Takes a snapshot, unless the counts in the graph's list row are certain to be 0.
+    pub(super) fn for_flow_counts(state: &State, graph: &GraphRecord) -> Option<Self> {
+        let failures = graph.counts().of(InstanceState::Failed) + graph.counts().of(InstanceState::Expired);
+        let may_excuse = graph.tolerated() > 0 || (failures > 0 && graph.shape().children().next().is_some());
+        let asks = state.pending_approvals(graph.no).next().is_some_and(|instances| instances.graph == graph.no);
+        (may_excuse || asks).then(|| Self::of(state, graph.shape().graph().id.as_str()).ok())?
+    }
+
+    /// The ids of the `troubles` that failed before any attempt.
+    pub(super) fn without_attempt(&self, troubles: &[TroubleView]) -> Vec<String> {
+        let never_ran = |name: &&String| {
+            let one = self.instance_id(name).ok().and_then(|id| self.graph.instance(id.node, id.index));
+            one.is_some_and(|one| one.state == InstanceState::Failed && one.attempts == 0)
+        };
+        troubles.iter().map(|trouble| &trouble.id).filter(never_ran).cloned().collect()
+    }
+
     pub(super) fn graph_flow(&self) -> GraphFlow {
         let (graph, counts, mut flow) = (&self.graph, self.graph.counts(), GraphFlow::default());
         flow.cleaning_up = graph.is_cleaning_up() && matches!(graph.state(), GraphState::Running | GraphState::Paused);

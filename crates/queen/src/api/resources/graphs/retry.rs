@@ -37,11 +37,11 @@ fn command(snapshot: &GraphSnapshot, request: &RetryRequest) -> Result<Retry, Pr
             "from and repeat_irrevocable need run, so that a resent request changes nothing; the graph is in run {current}"
         )));
     }
-    if from.as_ref().is_some_and(|node| node.contains('[')) {
+    if from.as_ref().is_some_and(|node| node.ends_with(']')) {
         return Err(Problem::bad_request("from must name a whole node, without an index"));
     }
-    // A resent request changes nothing, and its first copy may have discarded the child that `from` names.
-    let from = from.as_deref().filter(|node| !(node.contains('.') && run.is_some_and(|run| run < current)));
+    // A request for an earlier run changes nothing, and the node that it names may no longer exist.
+    let from = from.as_deref().filter(|_| run.is_none_or(|run| run >= current));
     let from = from.map(|node| snapshot.node_ref(node)).transpose()?.map(|node_ref| node_ref.node);
     let run = match run.unwrap_or(current) {
         0 => return Err(Problem::bad_request("run counts from 1")),

@@ -91,7 +91,8 @@ impl GraphSnapshot {
 
     /// Resolves a node or instance name from a request path, such as `fan` or `fan[3]`.
     pub(crate) fn node_ref(&self, text: &str) -> Result<NodeRef, Problem> {
-        let name: InstanceName = text.parse().map_err(|error| Problem::bad_request(format!("{text:?}: {error}")))?;
+        let name =
+            InstanceName::with_parents(text).map_err(|error| Problem::bad_request(format!("{text:?}: {error}")))?;
         let shape = self.graph.shape();
         let graph = &shape.graph().id;
         let node = shape.node_named(name.node.as_str());

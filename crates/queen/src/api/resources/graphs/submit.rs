@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use antfarm_api::views::{CountsView, WarningView};
-use antfarm_model::document::{self, Format, ReadOptions, Tree, Value};
+use antfarm_model::document::{self, Format, Listed, ReadOptions, Tree};
 use antfarm_model::{Fault, GraphDefinition, Labels, Limits, Name, SHELL_TOOL, ToolNo, WallTime};
 use antfarm_planted::{Bug, planted};
 use antfarm_scheduler::{ForagerState, GraphSource};
@@ -63,7 +63,7 @@ pub(crate) async fn submit(
         warnings.extend(api.store_warning(producer));
     }
     warnings.extend(run_node.and_then(|node| api.shell_warning(&node)));
-    warnings.extend(requirements.iter().filter_map(|(labels, node)| api.label_warning(node, labels)));
+    warnings.extend(requirements.iter().filter_map(|(labels, path)| api.label_warning(path, labels)));
     warnings.extend(api.approver_warnings(&approvers));
     drop(body);
     let commit = api.commit_graph(&id, bytes, demand, part_bytes(&limits));
@@ -143,15 +143,15 @@ impl Api {
         (!is_offered).then(|| Fault { path: format!("nodes.{node}.run"), position: None, message: message.to_owned() })
     }
 
-    /// A warning if `node` would wait because no forager has the labels that it requires.
-    fn label_warning(&self, node: &Name, requires: &Labels) -> Option<Fault> {
+    /// A warning if the node at `path` would wait because no forager has the labels that it requires.
+    fn label_warning(&self, path: &str, requires: &Labels) -> Option<Fault> {
         let is_met = self.shared.replica.read(|state| {
             let present = state.foragers().filter(|forager| forager.state() != ForagerState::Lost);
             let mut all = present.filter_map(|forager| state.forager_labels(forager.no));
             all.any(|labels| requires.iter().all(|(name, value)| labels.get(name) == Some(value)))
         });
         let message = "no forager has these labels, so the node waits; `antfarm forager list` shows their labels";
-        (!is_met).then(|| Fault { path: format!("nodes.{node}.requires"), position: None, message: message.to_owned() })
+        (!is_met).then(|| Fault { path: format!("{path}.requires"), position: None, message: message.to_owned() })
     }
 
     /// Waits for a parsing permit, then runs `read` on a blocking thread.
@@ -178,8 +178,8 @@ pub(crate) struct ParsedGraph {
     run_node: Option<Name>,
     /// The first node with `outputs`.
     producer: Option<Name>,
-    /// Each distinct set of required labels, with the first node that requires it.
-    requirements: BTreeMap<Arc<Labels>, Name>,
+    /// Each distinct set of required labels, with the path of the first node that requires it.
+    requirements: BTreeMap<Arc<Labels>, String>,
     approvers: Approvers,
 }
 
@@ -200,12 +200,6 @@ pub(crate) fn read(
             let demand = Demand::of_graph(&graph, bytes.len());
             let run_node = graph.nodes.iter().find(|node| node.runs_shell());
             let run_node = run_node.map(|node| node.id.clone());
-            let mut requirements = BTreeMap::new();
-            for node in &graph.nodes {
-                if let Some(labels) = node.requires.as_ref().filter(|_| requirements.len() < MAX_CHECKED_REQUIREMENTS) {
-                    requirements.entry(Arc::clone(labels)).or_insert_with(|| node.id.clone());
-                }
-            }
             Ok(ParsedGraph {
                 id: graph.id.to_string(),
                 bytes,
@@ -213,7 +207,7 @@ pub(crate) fn read(
                 warnings: [about_text, graph.warnings(now)].concat(),
                 run_node,
                 producer: first_producer(&graph),
-                requirements,
+                requirements: requirements(&graph),
                 approvers: Approvers::of(&graph),
             })
         }
@@ -227,6 +221,26 @@ pub(crate) fn read(
             Err(errors)
         }
     }
+}
+
+fn requirements(graph: &GraphDefinition) -> BTreeMap<Arc<Labels>, String> {
+    let mut found = BTreeMap::new();
+    let mut add = |labels: Option<Arc<Labels>>, path: &dyn Fn() -> String| {
+        if let Some(labels) = labels.filter(|_| found.len() < MAX_CHECKED_REQUIREMENTS) {
+            found.entry(labels).or_insert_with(path);
+        }
+    };
+    for node in &graph.nodes {
+        add(node.requires.clone(), &|| format!("nodes.{}", node.id));
+        if let Some(graph) = node.sub_graph() {
+            graph.for_each_node(|inner| {
+                add(inner.requires().map(Arc::new), &|| {
+                    format!("nodes.{}.graph.{}", node.id, inner.path(Listed::ById))
+                });
+            });
+        }
+    }
+    found
 }
 
 fn uses_only(graph: &GraphDefinition, known: &[String]) -> bool {
@@ -243,41 +257,22 @@ pub(crate) fn unknown_tools_in_graph(graph: &GraphDefinition, known: &[String]) 
     let used = graph.nodes.iter().flat_map(|node| node.tools().iter().map(move |tool| (node, tool)));
     used.filter(|(_, tool)| !is_known(tool.as_str(), known))
         .take(document::MAX_FAULTS)
-        .map(|(node, tool)| unknown_tool_error(node.id.as_str(), None, tool.as_str(), known))
+        .map(|(node, tool)| Fault {
+            path: format!("nodes.{}.tool", node.id),
+            position: None,
+            message: no_manifest(tool.as_str(), known),
+        })
         .collect()
 }
 
 /// Returns an error, with its position in the text, for each node whose tool is not in `known`.
 pub(crate) fn unknown_tools_in_tree(tree: &Tree<'_>, known: &[String]) -> Vec<Fault> {
-    let mut errors = Vec::new();
-    for (id, node) in entries(tree).filter(|(key, _)| *key == "nodes").flat_map(|(_, nodes)| entries(nodes)) {
-        for (_, graph) in entries(node).filter(|(key, _)| *key == "graph") {
-            let inner = unknown_tools_in_tree(graph, known).into_iter().take(document::MAX_FAULTS - errors.len());
-            errors.extend(inner.map(|error| Fault { path: format!("nodes.{id}.graph.{}", error.path), ..error }));
-        }
-        for (_, tool) in entries(node).filter(|(key, _)| *key == "tool") {
-            if let Value::String(name) = &tool.value
-                && !is_known(name, known)
-                && errors.len() < document::MAX_FAULTS
-            {
-                errors.push(unknown_tool_error(id, Some(tool.position), name, known));
-            }
-        }
-    }
-    errors
+    document::unknown_tools(tree, Listed::ById, |tool| (!is_known(tool, known)).then(|| no_manifest(tool, known)))
 }
 
-fn entries<'t>(tree: &'t Tree<'_>) -> impl Iterator<Item = (&'t str, &'t Tree<'t>)> {
-    let entries = if let Value::Map(entries) = &tree.value { entries.as_slice() } else { &[] };
-    entries.iter().map(|(key, value)| (key.text.as_ref(), value))
-}
-
-fn unknown_tool_error(node: &str, position: Option<(u32, u32)>, tool: &str, known: &[String]) -> Fault {
+fn no_manifest(tool: &str, known: &[String]) -> String {
     let suggestion = document::did_you_mean(tool, known.iter().map(String::as_str));
-    let message = format!(
-        "the tool {tool} has no manifest: declare it with `antfarm tool apply`, or correct the name{suggestion}"
-    );
-    Fault { path: format!("nodes.{node}.tool"), position, message }
+    format!("the tool {tool} has no manifest: declare it with `antfarm tool apply`, or correct the name{suggestion}")
 }
 
 #[cfg(test)]

@@ -58,10 +58,10 @@ async fn answer(
 }
 
 fn approval(snapshot: &GraphSnapshot, node: &str) -> Result<InstanceId, Problem> {
-    if let Some(parent) = node.parse().ok().and_then(|name: InstanceName| snapshot.unstarted_parent(&name.node)) {
+    if let Some(parent) = InstanceName::with_parents(node).ok().and_then(|name| snapshot.unstarted_parent(&name.node)) {
         return Err(Problem::conflict(format!(
-            "the sub-graph of {parent} has not started, so {node} cannot be answered yet; `antfarm node pending` lists \
-             it once it waits"
+            "the sub-graph of {parent} has not started, so {node} does not exist and this answer was not kept; send it \
+             again once `antfarm node show` finds the node, or `antfarm node pending` lists it"
         )));
     }
     snapshot.graph.shape().options(snapshot.node_ref(node)?.node).approval().ok_or(Refusal::NotAnApproval)?;

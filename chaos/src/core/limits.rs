@@ -54,5 +54,5 @@ pub(super) fn graph(number: u64) -> Vec<u8> {
 
 fn put_tool(name: &str, effects: EffectClass, limits: ToolLimits) -> Command {
     let manifest = Manifest { effects, ..Manifest::new(Name::new(name).expect("a name"), CostClass::Cpu) };
-    Command::define_tool(Tool { manifest, disconnect_grace: None, limits })
+    Command::define_tool(Tool { limits, ..manifest.into() })
 }

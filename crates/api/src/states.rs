@@ -177,6 +177,8 @@ string_enum! {
     }
     added {
         NoForagerWithStore = "no_forager_with_store",
+        NoForagerWithResources = "no_forager_with_resources",
+        NoFreeResources = "no_free_resources",
         Downloading = "downloading",
         Uploading = "uploading",
         EvaluatingCondition = "evaluating_condition",

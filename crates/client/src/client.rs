@@ -265,10 +265,13 @@ impl Client {
         struct Rest {
             #[serde(default)]
             flow: NodeFlow,
+            #[serde(default)]
+            resources: crate::views::NodeResources,
         }
         let answer = self.ask(&Ask::read(path(Operation::ShowNode, &[graph, node]))).await?;
         let details = NodeDetails { node: answer.json()?, requirements: answer.json()? };
-        Ok(NodeReport { details, stored: answer.json()?, flow: answer.json::<Rest>()?.flow })
+        let Rest { flow, resources } = answer.json()?;
+        Ok(NodeReport { details, stored: answer.json()?, flow, resources })
     }
 
     /// Returns a node's result as JSON text, preserving key order and numeric precision. An array node yields a list.

@@ -197,7 +197,7 @@ impl Encoder {
     /// Leaves out what follows from a condition's text or a sub-graph's document.
     fn options(
         &mut self,
-        NodeOptions { description, backoff, optional, none_failed, condition, action }: &NodeOptions,
+        NodeOptions { description, backoff, optional, none_failed, condition, action, resources }: &NodeOptions,
     ) {
         self.optional(description.as_deref(), Self::text);
         self.optional(*backoff, |encoder, backoff| {
@@ -205,6 +205,7 @@ impl Encoder {
                 encoder.number(number);
             }
         });
+        self.optional(resources.as_deref(), |encoder, resources| encoder.text(&resources.to_string()));
         self.number(u64::from(*optional));
         self.number(u64::from(*none_failed));
         self.optional(condition.as_ref(), |encoder, condition| {

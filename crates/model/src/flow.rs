@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use crate::{Backoff, Dependency, ForEach, GraphDefinition, Name, NodeDefinition, NodeNo};
+use crate::{Backoff, Dependency, ForEach, GraphDefinition, Name, NodeDefinition, NodeNo, Resources};
 
 /// What `graph cancel` does unless the request chooses.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -29,6 +29,8 @@ pub struct NodeOptions {
     pub condition: Option<NodeCondition>,
     /// What the node does instead of calling a tool.
     pub action: Option<Action>,
+    /// Overrides amounts of the manifest's request.
+    pub resources: Option<Arc<Resources>>,
 }
 
 /// A CEL expression with everything that it reads.
@@ -138,7 +140,9 @@ impl NodeOptions {
             }
             None => {}
         }
-        size_of::<Self>() + texts.iter().map(|text| OVERHEAD + text.len()).sum::<usize>()
+        size_of::<Self>()
+            + self.resources.as_deref().map_or(0, Resources::bytes)
+            + texts.iter().map(|text| OVERHEAD + text.len()).sum::<usize>()
     }
 }
 

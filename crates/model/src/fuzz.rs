@@ -311,7 +311,7 @@ fn accepted_sub_graphs_and_conditions_pass_the_soundness_check() {
     let options = document::ReadOptions { id: Name::new("g").ok(), ..Default::default() };
     Target::new(CRATE_DIR, "accepted_sub_graphs_and_conditions_pass_the_soundness_check")
         .sample(
-            "params: {p: x}\nnodes:\n  a: {run: t, outputs: ., optional: true, backoff: 1s}\n  \
+            "params: {p: x}\nnodes:\n  a: {run: t, outputs: ., optional: true, backoff: 1s, resources: {cpus: 0.5, memory: 1GiB}}\n  \
              o: {approval: {prompt: p, tokens: [t]}, when: none_failed, if: results.a == params.p}\n  \
              e:\n    for_each: [1]\n    inputs: a\n    args: {s: {$item: ''}}\n    graph:\n      result: {$ref: b}\n      \
              nodes: {b: {run: t, inputs: 'a/{{ s }}', outputs: x}, c: {inputs: [a, b], graph: {nodes: {d: {tool: t}}}}}\n",
@@ -405,6 +405,7 @@ fn names_times_durations_and_sizes_round_trip_or_are_refused() {
     }
     Target::new(CRATE_DIR, "names_times_durations_and_sizes_round_trip_or_are_refused")
         .samples(["fan[3]", "a.b-c_D", "2026-12-01T06:00:00.123456789+01:00", "1970-01-01T00:00:00Z", "250ms", "3650d"])
+        .samples(["cpus=0.5, memory=4GiB, gpus=1, seats=2"])
         .samples(["1h 30m", "1.5d", "PT90M", "1.5 GiB", "2026-12-01 06:00 UTC", "Tue, 01 Dec 2026 06:00:00 +0100"])
         .tokens(&[
             "drill-00000000000000ab",
@@ -433,6 +434,7 @@ fn names_times_durations_and_sizes_round_trip_or_are_refused() {
                     again::<crate::TokenHash>(text),
                     again::<Span>(text),
                     again::<crate::Size>(text),
+                    again::<crate::Resources>(text),
                     again::<crate::DrillId>(text),
                     again::<crate::ContentDigest>(text),
                     again::<crate::Namespace>(text),

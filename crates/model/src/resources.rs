@@ -94,7 +94,7 @@ impl Resources {
 
     /// Whether no amount is set.
     pub fn is_empty(&self) -> bool {
-        self.amounts().next().is_none()
+        self.millicpus.or(self.memory_bytes).or(self.gpus).is_none() && self.named.is_empty()
     }
 
     /// Whether the amounts and the number of names are within their limits.
@@ -105,8 +105,18 @@ impl Resources {
     /// These amounts, with `defaults` for those that are not set. The result has no zeros.
     #[must_use]
     pub fn or(&self, defaults: &Self) -> Self {
-        let all: Self = defaults.amounts().chain(self.amounts()).collect();
-        all.amounts().filter(|(_, amount)| *amount > 0).collect()
+        let pick = |own: Option<u64>, default| own.or(default).filter(|amount| *amount > 0);
+        let mut named = BTreeMap::new();
+        if !self.named.is_empty() || !defaults.named.is_empty() {
+            named.extend(defaults.named.clone().into_iter().chain(self.named.clone()));
+            named.retain(|_, amount| *amount > 0);
+        }
+        Self {
+            millicpus: pick(self.millicpus, defaults.millicpus),
+            memory_bytes: pick(self.memory_bytes, defaults.memory_bytes),
+            gpus: pick(self.gpus, defaults.gpus),
+            named,
+        }
     }
 
     /// Whether no amount exceeds that of `available`.

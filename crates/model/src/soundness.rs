@@ -141,6 +141,7 @@ fn options_fit(node: &NodeDefinition, imports: &Range<usize>) -> bool {
         && (!options.filters_items() || node.for_each.is_some())
         && (!options.none_failed || node.when == When::Always)
         && (options.action.is_none() || node.files.is_none())
+        && options.resources.as_deref().is_none_or(crate::Resources::is_valid)
 }
 
 fn list_fits(node: &NodeDefinition) -> bool {

@@ -51,7 +51,8 @@ to_api! {
         NotBefore, HeldBack, PreviousCluster, Paused | DeadlineHeld, DeadlinePassed, NoForagerWithTool,
         PinNotMet, NoForagerAvailable,
         NoFreeSlot, InQueue, AboutToBeAssigned, Assigned, Runs, BeingCancelled, ForagerSilent | UploaderSilent,
-        NeedsDecision, Succeeded, Failed, Expired, Cancelled, Skipped, DisconnectGrace, NoForagerWithStore, Uploading; Flow
+        NeedsDecision, Succeeded, Failed, Expired, Cancelled, Skipped, DisconnectGrace, NoForagerWithStore, Uploading,
+        NoForagerWithResources, NoFreeResources; Flow
     }
     antfarm_scheduler::Obstacle => Obstacle {
         Unknown, LacksTool, Lost, Suspect, NotConnected, Draining, Quarantined, ToolQuarantined, BacksOff, HasAttempt,
@@ -87,6 +88,18 @@ pub(crate) fn hex(bytes: &[u8]) -> String {
 
 pub(crate) fn label_map(labels: Option<&antfarm_model::Labels>) -> std::collections::BTreeMap<String, String> {
     labels.into_iter().flatten().map(|(name, value)| (name.to_string(), value.clone())).collect()
+}
+
+pub(crate) fn usage_summary(totals: &antfarm_scheduler::UsageTotals) -> antfarm_api::views::UsageSummary {
+    antfarm_api::views::UsageSummary {
+        attempts: totals.attempts,
+        cpu_ms: totals.cpu_ms,
+        run_ms: totals.run_ms,
+        requested_cpu_ms: totals.requested_cpu_ms,
+        peak_memory_bytes: totals.peak_memory_bytes,
+        requested_memory_bytes: totals.requested_memory_bytes,
+        out_of_memory: totals.out_of_memory,
+    }
 }
 
 /// Builds a graph's view without the `troubles` list of failed instances, and so without scanning its instances.

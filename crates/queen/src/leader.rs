@@ -15,7 +15,7 @@
 //!          ├── sessions       which session belongs to which incarnation
 //!          ├── liveness       when each forager was last seen
 //!          ├── lease          which sessions may renew their leases
-//!          ├── details        records each forager's protocol level, labels and prefetch offer
+//!          ├── details        records each forager's protocol level, labels, capacity and prefetch offer
 //!          ├── files          records which store each forager sees, and its transfers
 //!          │   └── store_upkeep   a task that writes the store's marker and heartbeat, and runs the `sweeper`
 //!          ├── outages        recognizes attempts that an outage interrupted

@@ -8,6 +8,7 @@ mod files;
 mod gauges;
 mod page;
 pub(crate) mod ready_age;
+mod resources;
 mod schedules;
 
 use std::sync::Arc;
@@ -291,6 +292,7 @@ impl Metrics {
         files::add(&mut page, shared);
         shared.replica.read(|state| schedules::add(&mut page, state, WallTime(shared.env.wall_ms())));
         shared.replica.read(|state| drills::add(&mut page, state, WallTime(shared.env.wall_ms())));
+        shared.replica.read(|state| resources::add(&mut page, state));
         page.encode(epoch)
     }
 }

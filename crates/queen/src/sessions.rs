@@ -18,8 +18,8 @@ use std::time::Duration;
 use antfarm_model::{ForagerNo, Labels, ProtocolLevel};
 use antfarm_planted::{Bug, planted};
 use antfarm_protocol::{
-    Extension, FilesResult, ForagerMessage, ForagerStore, Goodbye, HistoryChunk, HistoryRead, InputsRead, LogBytes,
-    LongestLease, MaskedResult, QueenMessage, Transfers,
+    AttemptUsages, Extension, FilesResult, ForagerMessage, ForagerResources, ForagerStore, Goodbye, HistoryChunk,
+    HistoryRead, InputsRead, LogBytes, LongestLease, MaskedResult, QueenMessage, Transfers,
 };
 use antfarm_replication::QueueLength;
 use antfarm_scheduler::AttemptId;
@@ -58,6 +58,10 @@ pub(crate) enum SessionEvent {
     Opened(SessionId, SessionSender, ProtocolLevel),
     /// The forager sent its labels.
     Labels(SessionId, Labels),
+    /// The forager sent its capacity.
+    Capacity(SessionId, Box<ForagerResources>),
+    /// The forager sent what its programs used.
+    Usage(SessionId, AttemptUsages, OwnedSemaphorePermit),
     /// The forager changed how many attempts it queues beyond its slots.
     Prefetch(SessionId, antfarm_protocol::Prefetch),
     /// The forager has stopped cleanly.

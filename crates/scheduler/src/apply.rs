@@ -33,6 +33,7 @@ mod remove_forager;
 mod remove_graph;
 mod request;
 mod resolve;
+mod resources;
 mod restore;
 mod restored_graph;
 mod retry;
@@ -148,6 +149,7 @@ impl Step<'_> {
             Command::Request(command) => self.request(command),
             Command::Files(command) => self.files(command),
             Command::Flow(command) => self.flow(command),
+            Command::Resources(command) => self.resources(command),
             Command::DeleteTool { name } => self.delete_tool(name),
             Command::Upload { upload, part, bytes, parts: _ } => self.upload(*upload, *part, bytes),
             Command::Submit(source) => self.submit(source),

@@ -6,6 +6,7 @@ mod heap;
 mod memo;
 mod rows;
 mod shared_map;
+mod zone_map;
 
 pub(crate) use chunked::CHUNK;
 pub use chunked::Chunked;
@@ -14,3 +15,4 @@ pub(crate) use heap::{COUNTERS, allocated, of_entries, of_map, of_set, of_shared
 pub(crate) use memo::Memo;
 pub(crate) use rows::{Rows, Texts};
 pub(crate) use shared_map::SharedMap;
+pub(crate) use zone_map::ZoneMap;

@@ -12,6 +12,7 @@ mod flow;
 mod lease;
 mod outcome;
 mod request;
+mod resources;
 mod restore;
 mod schedule;
 
@@ -37,6 +38,7 @@ pub use flow::FlowCommand;
 pub use lease::LeaseCommand;
 pub use outcome::{Outcome, Refusal};
 pub use request::RequestCommand;
+pub use resources::ResourceCommand;
 pub use restore::{Activation, PassedDeadlines, RestoreCommand};
 pub use schedule::ScheduleCommand;
 
@@ -207,12 +209,15 @@ pub enum Command {
     Request(Box<RequestCommand>),
     /// A command that applies only to a cluster restored from a backup. Needs feature level 3.
     Restore(RestoreCommand),
-    /// Declares a tool, or replaces its definition. A disconnect grace or limits need feature level 2.
+    /// Declares a tool, or replaces its definition. A disconnect grace or limits need feature level 2, and
+    /// resources level 3.
     DefineTool(Box<Tool>),
     /// A command about bundles, the object store or an upload of outputs. Needs feature level 3.
     Files(Box<FilesCommand>),
     /// A command about a condition, a sub-graph, an approval or a clean-up. Needs feature level 3.
     Flow(Box<FlowCommand>),
+    /// A command about capacities, reservations or usage. Needs feature level 3.
+    Resources(Box<ResourceCommand>),
 }
 
 impl Command {

@@ -57,21 +57,21 @@ impl Command {
             }
             _ => return None,
         };
-        Some(Self::define_tool(Tool { manifest: manifest.clone(), disconnect_grace, limits }))
+        Some(Self::define_tool(Tool { disconnect_grace, limits, ..manifest.clone().into() }))
     }
 
     /// The oldest form that expresses the command.
     #[expect(clippy::wildcard_enum_match_arm, reason = "the other commands have one form")]
     pub(crate) fn downgraded(&self) -> Cow<'_, Self> {
         Cow::Owned(match self {
-            Self::DefineTool(tool) => match Tool::clone(tool) {
-                Tool { manifest, disconnect_grace: grace, limits } if !limits.is_empty() => {
+            Self::DefineTool(tool) if tool.resources.is_empty() => match Tool::clone(tool) {
+                Tool { manifest, disconnect_grace: grace, limits, resources: _ } if !limits.is_empty() => {
                     Self::PutLimitedTool(Box::new(LimitedTool { manifest, grace, limits }))
                 }
-                Tool { manifest, disconnect_grace: Some(grace), limits: _ } => {
+                Tool { manifest, disconnect_grace: Some(grace), limits: _, resources: _ } => {
                     Self::Lease(LeaseCommand::PutToolWithGrace { manifest, grace })
                 }
-                Tool { manifest, disconnect_grace: None, limits: _ } => Self::PutTool(manifest),
+                Tool { manifest, disconnect_grace: None, limits: _, resources: _ } => Self::PutTool(manifest),
             },
             Self::End { forager, attempts, outcome: AttemptOutcome::FailedPermanently { kind, message } } => {
                 let outcome =

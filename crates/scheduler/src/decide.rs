@@ -15,6 +15,7 @@ mod permits;
 mod placer;
 mod queue;
 mod recall;
+mod reservations;
 mod retention;
 mod schedule_plan;
 mod speculation;
@@ -61,7 +62,8 @@ impl Default for Budget {
     }
 }
 
-/// Returns the commands to propose: failure detection and drill cleanup (on a sweep), then removals, then assignments.
+/// Returns the commands to propose: failure detection, drill cleanup and reservations (on a sweep), then removals,
+/// then assignments.
 pub fn decide(
     state: &State,
     in_flight: &InFlight,
@@ -74,6 +76,7 @@ pub fn decide(
     if budget.sweep {
         commands.extend(failure_detector::detect_failures(state, in_flight, now, liveness, policy));
         commands.extend(drill::clean_up(state, in_flight, now));
+        commands.extend(reservations::update(state, in_flight, now, liveness));
     }
     commands.extend(retention::remove_expired(state, in_flight, now, policy, budget.sweep));
     if planted(Bug::WorkTakenBack) {

@@ -4,6 +4,7 @@ mod ended;
 mod flow;
 mod placement;
 mod reason;
+mod resources;
 mod text;
 mod words;
 
@@ -15,6 +16,7 @@ use crate::state::{Forager, GraphPhase, GraphRecord, Instance, InstanceId, Insta
 
 pub use flow::FlowReason;
 pub use reason::{Cause, Obstacle, Reason};
+pub use resources::Shortage;
 
 /// Maximum number of dependencies or foragers that a reason lists.
 const MAX_LISTED: usize = 8;

@@ -3,6 +3,7 @@
 //! Snapshots do not store indexes. [`Index::rebuild`] recomputes them, and `State::check` compares the live indexes
 //! with rebuilt ones.
 
+mod allocations;
 mod forager_set;
 mod free;
 mod open_attempts;
@@ -10,6 +11,7 @@ mod ready;
 mod roots;
 mod schedules;
 mod shares;
+mod size;
 mod subqueues;
 mod throttle;
 mod timers;
@@ -29,9 +31,12 @@ use schedules::ScheduleIndex;
 use throttle::Throttle;
 use unproven::Unproven;
 
+pub(crate) use allocations::Spare;
 pub(crate) use free::Capacity;
+pub use ready::Demand;
 pub(crate) use roots::Roots;
 pub(crate) use shares::{Rank, Shares};
+pub(crate) use size::{Size, size_of_request};
 pub(crate) use subqueues::{QueueItem, QueuePosition, SubqueueId};
 pub(crate) use timers::{Timer, Timers};
 pub(crate) use waits::Wait;
@@ -52,6 +57,7 @@ pub(crate) struct Index {
     pub(crate) timers: Timers,
     pub(crate) waits: waits::Waits,
     pub(crate) free: FreeSlots,
+    pub(crate) allocations: allocations::Allocations,
     /// The foragers that choose their prefetch depth automatically.
     pub(crate) auto_prefetching: BTreeSet<ForagerNo>,
     pub(crate) changed: Changed,
@@ -69,6 +75,7 @@ impl Index {
         for (no, tool) in &core.tools {
             index.tools.insert(tool.name.clone(), *no);
         }
+        index.allocations.set_reservations(&core.reservations);
         for forager in core.foragers.values() {
             for tool in forager.tools.iter() {
                 *index.holders.entry(*tool).or_default() += 1;
@@ -77,6 +84,10 @@ impl Index {
             for (class, open) in forager.open.iter().enumerate() {
                 for id in open.keys() {
                     index.open_attempts.open(id.instance.graph, class, forager.no, 1);
+                    let graph = core.graphs.get(&id.instance.graph);
+                    if let Some(request) = graph.and_then(|graph| graph.shape().request(id.instance.node)) {
+                        index.allocations.allocate(forager.no, &request, 1);
+                    }
                 }
             }
             index.refresh_forager(forager, core.applied.index);
@@ -110,6 +121,7 @@ impl Index {
     /// Updates the indexes for a forager that the entry at log index `at` has changed.
     pub(crate) fn refresh_forager(&mut self, forager: &ForagerRecord, at: LogIndex) {
         self.free.refresh(forager);
+        self.allocations.refresh(forager);
         self.changed.touch(forager.no, at);
         if forager.prefetch_tools.is_some() {
             self.auto_prefetching.insert(forager.no);
@@ -198,6 +210,7 @@ impl Index {
             + self.ready.bytes()
             + self.timers.bytes()
             + self.waits.bytes()
+            + self.allocations.bytes()
     }
 }
 

@@ -61,6 +61,8 @@ pub enum Rule {
     Repairs,
     /// The state holds the results of recent drills.
     DrillHistory,
+    /// The state holds capacities, requests and measured usage.
+    Resources,
 }
 
 impl Rule {
@@ -91,6 +93,7 @@ impl Rule {
             | Self::Repairs
             | Self::RestoreAwaitsToolGrace
             | Self::DrillHistory
+            | Self::Resources
             | Self::Files => FeatureLevel::V3,
         }
     }
@@ -117,6 +120,8 @@ pub enum Capability {
     RestoreReports,
     /// Places an attempt's bundle and inputs, and stores its outputs.
     Files,
+    /// Reports its capacity, and keeps attempts within their requests.
+    Resources,
 }
 
 impl Capability {
@@ -125,7 +130,7 @@ impl Capability {
         level
             >= match self {
                 Self::LargeArguments | Self::LogOffsets | Self::DisconnectGrace => ProtocolLevel::V2,
-                Self::ItemKeys | Self::RestoreReports | Self::Files => ProtocolLevel::V3,
+                Self::ItemKeys | Self::RestoreReports | Self::Files | Self::Resources => ProtocolLevel::V3,
             }
     }
 }

@@ -58,12 +58,15 @@ pub use storage::{LoadError, Snapshot};
 // The following exports are for Antfarm's own crates, and may change in any release.
 #[doc(hidden)]
 pub use command::{
-    ArchiveCommand, Blocker, BlockerState, FilesCommand, FlowCommand, PassedDeadlines, RequestCommand, RestoreCommand,
+    ArchiveCommand, Blocker, BlockerState, FilesCommand, FlowCommand, PassedDeadlines, RequestCommand, ResourceCommand,
+    RestoreCommand,
 };
 #[doc(hidden)]
 pub use decide::{Evaluated, Evaluations, ItemKeys};
 #[doc(hidden)]
-pub use explain::FlowReason;
+pub use explain::{FlowReason, Shortage};
+#[doc(hidden)]
+pub use index::Demand;
 #[doc(hidden)]
 pub use levels::{Capability, Rule};
 #[doc(hidden)]
@@ -71,6 +74,6 @@ pub use machine::Subjects;
 #[doc(hidden)]
 pub use state::{
     ApprovalAnswer, ArchiveRoot, BackupRecord, Backups, Child, ConditionState, DrillHistory, DrillResult, DrillRun,
-    PlacedInput, Predecessor, Request, RequestAnswer, RequestCounts, RequestError, RequestId, RestorePause, Stage,
-    StoredBundle, TokenChange, Tool,
+    ForagerCapacity, PlacedInput, Predecessor, Request, RequestAnswer, RequestCounts, RequestError, RequestId,
+    Reservation, RestorePause, Stage, StoredBundle, TokenChange, Tool, UsageTotals,
 };

@@ -10,6 +10,7 @@ mod invariants;
 mod limits;
 mod render;
 mod requests;
+mod resources;
 mod restore;
 mod schedules;
 mod settings;

@@ -23,6 +23,7 @@ mod memory;
 mod quarantine;
 mod reply;
 mod request;
+mod resources;
 mod restore;
 mod result_index;
 mod retry;
@@ -63,10 +64,10 @@ pub(crate) use graph::NodeProgress;
 pub use graph::{Counts, GraphPhase, GraphRecord, GraphState};
 pub use ids::{AttemptId, Attempts, InstanceId, Instances};
 pub use inputs::PlacedInput;
-pub(crate) use instance::History;
 pub use instance::{
     AttemptHistory, AttemptTimes, ClosedAttempt, Decided, Ending, Instance, InstanceState, OlderAttempts, OpenAttempt,
 };
+pub(crate) use instance::{Extras, History};
 pub use kinds::{FailureKind, RejectReason, VerdictKind};
 pub use lease::LeaseTerms;
 pub(crate) use limiter::Limiter;
@@ -77,6 +78,7 @@ pub use quarantine::{Penalties, ToolQuarantine};
 pub use reply::Reply;
 pub(crate) use request::{Remembered, Requests, RequestsRecord, hash_pair};
 pub use request::{Request, RequestAnswer, RequestCounts, RequestError, RequestId};
+pub use resources::{ForagerCapacity, Reservation, UsageTotals};
 pub(crate) use restore::{Activated, Restore, RestoredGraph, RestoredRecord};
 pub use restore::{Predecessor, RestorePause, RestorePlan};
 pub(crate) use result_index::ResultIndex;
@@ -129,6 +131,8 @@ pub(crate) struct Core {
     pub(crate) access: Access,
     pub(crate) requests: Requests,
     pub(crate) files: Files,
+    /// The oldest comes first.
+    pub(crate) reservations: Vec<Reservation>,
     pub(crate) applied: Position,
     pub(crate) wall: WallTime,
     pub(crate) elapsed: Elapsed,

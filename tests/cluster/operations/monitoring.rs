@@ -14,8 +14,8 @@ use crate::support::fixtures::{GRAPH_TIMEOUT, SHORT_TIMEOUT, array};
 /// The metric types and series that users rely on, recorded from a leader. None of them may disappear.
 const SERIES: &str = include_str!("monitoring/series.txt");
 
-/// Metrics that can be absent on a healthy cluster without TLS. The queen's unit tests cover the counters in this list.
-const OPTIONAL_METRICS: [&str; 7] = [
+/// Metrics that can be absent on a healthy cluster without TLS. Other tests cover the counters in this list.
+const OPTIONAL_METRICS: [&str; 12] = [
     "antfarm_backup_age_seconds",
     "antfarm_certificate_expiry_seconds",
     "antfarm_drill_last_pass_age_seconds",
@@ -23,6 +23,11 @@ const OPTIONAL_METRICS: [&str; 7] = [
     "antfarm_reissues_total",
     "antfarm_rejects_total",
     "antfarm_stale_messages_total",
+    "antfarm_tool_cpu_seconds_total",
+    "antfarm_tool_out_of_memory_total",
+    "antfarm_tool_peak_memory_bytes",
+    "antfarm_tool_requested_cpu_seconds_total",
+    "antfarm_tool_requested_memory_bytes",
 ];
 
 fn repository() -> PathBuf {

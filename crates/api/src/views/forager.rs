@@ -101,12 +101,15 @@ pub struct ForagerStatus {
     /// The forager's version; omitted if it is not connected to the responding queen, or announced none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub version: Option<String>,
+    /// The forager's resources; omitted if it has reported none. They are recorded from feature level 3.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub resources: Option<super::ForagerResources>,
 }
 
 impl ForagerStatus {
     /// Adds a version to a forager's details.
     pub fn new(details: ForagerDetails, version: Option<String>) -> Self {
-        Self { details, version }
+        Self { details, version, resources: None }
     }
 }
 

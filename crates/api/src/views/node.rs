@@ -114,6 +114,9 @@ pub struct NodeReport {
     /// The node's condition, approval, sub-graph and parent; omitted if empty.
     #[serde(default, skip_serializing_if = "super::flow::is_default")]
     pub flow: NodeFlow,
+    /// The node's request and usage; omitted if it has neither.
+    #[serde(default, skip_serializing_if = "super::flow::is_default")]
+    pub resources: super::NodeResources,
 }
 
 /// The files that a node has stored.

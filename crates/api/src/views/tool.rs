@@ -5,8 +5,10 @@
 //! document's fields.
 
 use antfarm_model::document::{BackoffDocument, ManifestDocument};
-use antfarm_model::{CostClass, EffectClass, Manifest, Span, ToolLimits};
+use antfarm_model::{CostClass, EffectClass, Manifest, Resources, Span, ToolLimits};
 use serde::{Deserialize, Deserializer, Serialize};
+
+use super::UsageSummary;
 
 /// A manifest read from a response.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
@@ -22,7 +24,7 @@ pub struct ToolPage {
     pub next: Option<String>,
 }
 
-/// A tool's manifest, including the fields that need feature level 2.
+/// A tool's manifest, including the fields that need feature level 2 or 3.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct ToolDefinition {
@@ -44,13 +46,28 @@ pub struct ToolDefinition {
     /// The current number of open attempts, if the tool has limits. Ignored in a request.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub open_attempts: Option<u32>,
+    /// The default request of the tool's nodes. Needs feature level 3.
+    #[serde(default, skip_serializing_if = "Resources::is_empty")]
+    pub resources: Resources,
+    /// What the tool's attempts have used, if any was measured. Ignored in a request.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub usage: Option<UsageSummary>,
 }
 
 impl ToolDefinition {
     /// Builds the definition of a tool without limits.
     pub fn new(manifest: &Manifest, disconnect_grace: Option<Span>) -> Self {
         let (manifest, disconnect_grace) = (manifest.into(), disconnect_grace.map(|grace| grace.to_string()));
-        Self { manifest, disconnect_grace, max_concurrent: None, rate: None, burst: None, open_attempts: None }
+        Self {
+            manifest,
+            disconnect_grace,
+            max_concurrent: None,
+            rate: None,
+            burst: None,
+            open_attempts: None,
+            resources: Resources::default(),
+            usage: None,
+        }
     }
 
     /// Sets the concurrency and rate limits.
@@ -65,6 +82,7 @@ impl ToolDefinition {
 #[cfg(test)]
 impl utoipa::PartialSchema for ToolDefinition {
     fn schema() -> utoipa::openapi::RefOr<utoipa::openapi::Schema> {
+        use utoipa::openapi::schema::SchemaType;
         use utoipa::openapi::{Object, RefOr, Schema, Type};
         let RefOr::T(Schema::Object(mut tool)) = Tool::schema() else { unreachable!("a struct is an object") };
         let text = || Object::builder().schema_type(Type::String);
@@ -81,6 +99,14 @@ impl utoipa::PartialSchema for ToolDefinition {
             let schema = schema.description(Some(format!("{description} Needs feature level 2.")));
             tool.properties.insert(name.into(), schema.into());
         }
+        let amount = Object::builder().schema_type(SchemaType::from_iter([Type::Number, Type::String]));
+        let about =
+            "The default request of its nodes, such as `{\"cpus\": 2, \"memory\": \"4GiB\"}`. Needs feature level 3.";
+        let resources = Object::builder().additional_properties(Some(amount)).description(Some(about));
+        tool.properties.insert("resources".into(), resources.into());
+        let RefOr::T(Schema::Object(mut usage)) = UsageSummary::schema() else { unreachable!("a struct is an object") };
+        usage.read_only = Some(true);
+        tool.properties.insert("usage".into(), usage.into());
         tool.into()
     }
 }

@@ -16,6 +16,7 @@ use crate::connection;
 use crate::console::Console;
 use crate::exit::Exit;
 use crate::input::tools_file;
+use crate::output::resources;
 use crate::output::words::or_dash;
 use crate::pages;
 use crate::table::{self, Table};
@@ -50,6 +51,7 @@ struct List {}
 /// Show a manifest
 ///
 /// Shows the manifest that applies to newly submitted graphs and, if it has limits, how many attempts are open.
+/// For a program, it also shows the CPU time and the peak memory of its attempts.
 #[derive(Debug, Args)]
 #[command(after_long_help = include_str!("../help/tool-show.txt"))]
 struct Show {
@@ -158,6 +160,8 @@ fn summary(definition: &ToolDefinition) -> String {
     fields.extend(max_concurrent.map(|most| ("max concurrent", most.to_string())));
     fields.extend(rate(definition).map(|rate| ("rate", rate)));
     fields.extend(open_attempts.map(|open| ("open attempts", open.to_string())));
+    fields.extend((!definition.resources.is_empty()).then(|| ("resources", definition.resources.to_string())));
+    fields.extend(definition.usage.iter().flat_map(resources::usage_rows));
     table::fields(&fields)
 }
 

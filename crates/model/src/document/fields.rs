@@ -7,7 +7,7 @@ use super::quote::quote;
 use super::{Value, suggestion};
 
 /// Other schedulers' names for Antfarm's fields, used for "did you mean" suggestions.
-const SYNONYMS: [(&[&str], &str); 14] = [
+const SYNONYMS: [(&[&str], &str); 15] = [
     (&["depends", "depends_on", "dependsOn", "needs", "dependencies"], "after"),
     (&["env", "environment"], "args"),
     (&["command", "script"], "run"),
@@ -22,6 +22,7 @@ const SYNONYMS: [(&[&str], &str); 14] = [
     (&["parallelism", "concurrency", "max_concurrent", "max_active_tasks"], "max_parallel"),
     (&["labels", "runs_on", "node_selector", "constraints"], "requires"),
     (&["artifacts", "produces", "generates"], "outputs"),
+    (&["cpu", "cpus", "memory", "gpu", "gpus", "threads"], "resources"),
 ];
 
 /// The fields of a map. Unknown keys have already been reported as errors.

@@ -14,6 +14,7 @@ mod node;
 pub(super) mod options;
 mod reference;
 pub(super) mod requires;
+pub(super) mod resources;
 pub(super) mod run;
 mod shell;
 mod sub_graph;
@@ -29,7 +30,8 @@ use super::path::Path;
 use super::place::{Place, parsed};
 use super::{MAX_LIMIT, ReadOptions, Tree, expansion, lint, read};
 use crate::{
-    Backoff, ContentDigest, Fault, GraphDefinition, Limits, Name, NodeNo, OnCancel, OnDeadline, OnFailure, Span,
+    Backoff, ContentDigest, Fault, GraphDefinition, Limits, Name, NodeNo, OnCancel, OnDeadline, OnFailure, Resources,
+    Span,
 };
 use args::ArgsCompiler;
 use declared::Declarations;
@@ -192,22 +194,24 @@ fn compile_nested(
 }
 
 /// The graph's `defaults`, which apply to nodes that omit these fields.
-#[derive(Default, Clone, Copy)]
+#[derive(Default)]
 struct Defaults {
     timeout: Option<Span>,
     retries: Option<u32>,
     shell: Shell,
     backoff: Option<Backoff>,
+    resources: Option<Resources>,
 }
 
 impl Defaults {
     fn read(place: Place<'_, '_>, errors: &mut Errors) -> Option<Self> {
-        let fields = Fields::read(place, &["timeout", "retries", "shell", "backoff"], errors)?;
+        let fields = Fields::read(place, &["timeout", "retries", "shell", "backoff", "resources"], errors)?;
         Some(Self {
             timeout: fields.optional("timeout", errors, timeout),
             retries: fields.optional("retries", errors, retries),
             shell: fields.optional("shell", errors, Shell::read).unwrap_or_default(),
             backoff: fields.optional("backoff", errors, options::backoff),
+            resources: fields.optional("resources", errors, resources::read),
         })
     }
 }

@@ -1,11 +1,11 @@
 //! Visits the nodes of a graph's tree, including those of its sub-graphs. The tree need not be valid.
 
 use super::errors::Errors;
-use super::graph::{options, requires};
+use super::graph::{options, requires, resources};
 use super::path::Path;
 use super::place::Place;
 use super::{Format, MAX_FAULTS, Tree, Value, read};
-use crate::{Fault, Labels, Limits, Name, SubGraph};
+use crate::{Fault, Labels, Limits, Name, Resources, SHELL_TOOL, SubGraph};
 
 /// A node as its document has it.
 pub struct WrittenNode<'n> {
@@ -13,6 +13,8 @@ pub struct WrittenNode<'n> {
     pub(super) path: &'n Path<'n>,
     id: Option<&'n str>,
     parent: Option<&'n Self>,
+    /// The graph that lists the node.
+    graph: &'n Tree<'n>,
 }
 
 /// How a path refers to a node in the list form of `nodes`.
@@ -55,7 +57,7 @@ pub(super) fn for_each_node(
     let outer = parent.map_or(Path::Root, |parent| Path::Key(parent.path, "graph"));
     let nodes = Path::Key(&outer, "nodes");
     let mut enter = |tree: &Tree<'_>, path: &Path<'_>, id: Option<&str>| {
-        let node = WrittenNode { tree, path, id, parent };
+        let node = WrittenNode { tree, path, id, parent, graph };
         visit(&node);
         if let Some(inner) = tree.field("graph") {
             for_each_node(inner, Some(&node), visit);
@@ -86,6 +88,24 @@ impl WrittenNode<'_> {
             return format!("{outer}nodes[{index}]");
         }
         format!("{outer}nodes.{:.*}", Name::MAX_LENGTH, self.id.unwrap_or_default())
+    }
+
+    /// The tool that it calls, if any.
+    pub fn tool(&self) -> Option<Name> {
+        Name::new(if self.tree.field("run").is_some() { SHELL_TOOL } else { self.tree.field("tool")?.as_str()? }).ok()
+    }
+
+    /// The forager that it is pinned to.
+    pub fn pin(&self) -> Option<Name> {
+        Name::new(self.tree.field("pin")?.as_str()?).ok()
+    }
+
+    /// The amounts in its `resources` and its graph's `defaults`, except those that a parameter sets.
+    pub fn resources(&self) -> Option<Resources> {
+        let read = |tree| resources::read(Place { tree, path: self.path }, &mut Errors::default());
+        let defaults = std::iter::successors(Some(self), |node| node.parent)
+            .find_map(|node| node.graph.field("defaults")?.field("resources"));
+        resources::with_defaults(self.tree.field("resources").and_then(read).as_ref(), defaults.and_then(read).as_ref())
     }
 
     /// The valid labels in its `requires`.

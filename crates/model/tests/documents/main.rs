@@ -18,6 +18,7 @@ mod literals;
 mod manifests;
 mod ndjson;
 mod params;
+mod resources;
 mod run;
 mod schema;
 mod warnings;

@@ -92,6 +92,7 @@ fn arbitrary_manifest_bodies_decode_without_panic_and_keep_the_tool_name() {
     Target::new(FOLDER, "arbitrary_manifest_bodies_decode_without_panic_and_keep_the_tool_name")
         .sample(r#"{"name": "t", "cost_class": "cpu", "effects": "pure", "timeout": "10m", "retries": 7, "backoff": {"initial": "1s", "factor_percent": 150, "max": "1m"}}"#)
         .sample(r#" {"cost_class": "model"}"#)
+        .sample(r#"{"cost_class": "cpu", "resources": {"cpus": 0.5, "memory": "4GiB", "gpus": 1, "licences": 2}}"#)
         .sample(r#"{"cost_class": "io", "disconnect_grace": "5m", "max_concurrent": 4, "rate": "5/s", "burst": 2}"#)
         .tokens(TOKENS)
         .takes(MAP_BYTES / 7 + GROWTH * size_of::<Value>() / 2)

@@ -8,7 +8,7 @@ use antfarm_protocol::{
     AttemptRef, Extension, HistoryChunk, HistoryRead, LogRead, LogRequest, LongestLease, MAX_ATTEMPTS, Prefetch,
     QueenMessage,
 };
-use antfarm_scheduler::Capability;
+use antfarm_scheduler::{Capability, ForagerCapacity};
 use tokio::sync::oneshot;
 
 use super::large_arguments::SessionArguments;
@@ -32,6 +32,7 @@ impl Connections {
             sender,
             level,
             labels: Labels::new(),
+            capacity: None,
             prefetch: None,
             extensions: Vec::new(),
             unsent: Vec::new(),
@@ -84,6 +85,7 @@ pub(super) struct Connection {
     sender: SessionSender,
     level: ProtocolLevel,
     pub(super) labels: Labels,
+    pub(super) capacity: Option<Arc<ForagerCapacity>>,
     /// The forager's latest prefetch offer, kept until the leader proposes it.
     pub(super) prefetch: Option<Prefetch>,
     extensions: Vec<Extension>,

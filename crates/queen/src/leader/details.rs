@@ -1,10 +1,10 @@
-//! Commits each forager's protocol level, labels and prefetch offer to the state, where task placement reads them.
+//! Commits each forager's protocol level, labels, capacity and prefetch offer to the state, for task placement.
 
 use std::collections::BTreeSet;
 
 use antfarm_model::{FeatureLevel, ForagerNo, ProtocolLevel};
 use antfarm_protocol::Prefetch;
-use antfarm_scheduler::{Command, LeaseCommand, Rule, State};
+use antfarm_scheduler::{Command, LeaseCommand, ResourceCommand, Rule, State};
 
 use super::connections::Connections;
 use super::context::Context;
@@ -53,6 +53,10 @@ impl DetailRecorder {
                 let implied = (!state.follows(Rule::ExplicitProtocolLevels)).then_some(ProtocolLevel::V1);
                 if state.protocol_level(forager).or(implied) != Some(level) {
                     commands.push(Command::Lease(LeaseCommand::set_protocol_level(forager, incarnation, level)));
+                }
+                if state.follows(Rule::Resources) && state.forager_capacity(forager) != connection.capacity.as_deref() {
+                    let capacity = connection.capacity.clone();
+                    commands.push(ResourceCommand::SetCapacity { forager, incarnation, capacity }.into());
                 }
                 if state.forager_labels(forager).map_or(!labels.is_empty(), |stored| stored != labels) {
                     commands.push(Command::Lease(LeaseCommand::SetLabels {

@@ -6,7 +6,9 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use antfarm_model::{Elapsed, Epoch, ForagerNo, LogIndex};
-use antfarm_protocol::{AttemptKey, AttemptKeys, AttemptRef, Cancel, CancelReason, Extension, Grace, Hello};
+use antfarm_protocol::{
+    AttemptKey, AttemptKeys, AttemptRef, Cancel, CancelReason, Extension, Grace, Hello, TaskResources,
+};
 use antfarm_scheduler::{
     AttemptId, AttemptOutcome, Capability, Command, FailureKind, Forager, InFlight, ItemKeys, State,
 };
@@ -321,6 +323,10 @@ impl DispatchPass<'_> {
             // assignment.
             return Some(Delivery::Undeliverable("the keys of for_each items need a forager newer than 0.1.1".into()));
         }
+        let request = graph.shape().request(node);
+        if request.is_some() && !connection.supports(Capability::Resources) {
+            return Some(Delivery::Undeliverable("resources need a forager newer than 0.1.1".into()));
+        }
         let files = match task_files::for_assignment(self.state, graph.shape(), id, connection) {
             Ok(files) => files,
             Err(message) => return Some(Delivery::Undeliverable(message)),
@@ -338,6 +344,9 @@ impl DispatchPass<'_> {
         };
         if let (Delivery::Ready(assign), Some(key)) = (&delivery, key) {
             keys.push(AttemptKey { attempt: assign.attempt, key });
+        }
+        if let (Delivery::Ready(assign), Some(resources)) = (&delivery, request) {
+            connection.queue_extension(Extension::Resources(TaskResources { attempt: assign.attempt, resources }));
         }
         if let (Delivery::Ready(_), Some(files)) = (&delivery, files) {
             connection.queue_extension(Extension::Files(Box::new(files)));

@@ -5,12 +5,13 @@ use std::time::Duration;
 
 use antfarm_model::{Elapsed, ForagerNo, Incarnation};
 use antfarm_protocol::{
-    Accept, AttemptRef, Cancel, CancelReason, Cancelled, ClusterLimits, Confirmed, Extension, ForagerMessage, Goodbye,
-    Heartbeat, HeartbeatAck, Hello, MAX_ATTEMPTS, Outcome, Recall, Reject, Returned, TaskResult, Welcome,
+    Accept, AttemptRef, AttemptUsages, Cancel, CancelReason, Cancelled, ClusterLimits, Confirmed, Extension,
+    ForagerMessage, Goodbye, Heartbeat, HeartbeatAck, Hello, MAX_ATTEMPTS, Outcome, Recall, Reject, Returned,
+    TaskResult, Welcome,
 };
 use antfarm_scheduler::{
     AccessEvent, AttemptOutcome, Command, Event, Forager, InFlight, LeaseCommand, Liveness, Refusal, RejectReason,
-    Reply, recalls,
+    Reply, Rule, recalls,
 };
 
 use super::assign_latency::AssignLatency;
@@ -218,9 +219,21 @@ impl Foragers {
         }
     }
 
-    pub(super) fn on_prefetch(&mut self, id: SessionId) {
+    pub(super) fn on_details(&mut self, id: SessionId) {
         if let Some(session) = self.sessions.by_id(id) {
             self.details.check_later(session.forager);
+        }
+    }
+
+    /// Keeps reported usage until the ends that follow it arrive, so that they share a log entry.
+    pub(super) fn on_usage(&mut self, id: SessionId, sent: AttemptUsages, proposals: &mut Proposals) {
+        let forager = self.context.read(|state| {
+            let registering = self.registrations.pending(id).and_then(|pending| state.forager_named(pending.name()));
+            let forager = registering.map(|it| it.no).or(self.sessions.by_id(id).map(|session| session.forager));
+            forager.filter(|_| state.follows(Rule::Resources))
+        });
+        if let Some(forager) = forager {
+            self.results.record_usage(forager, sent, proposals);
         }
     }
 
@@ -310,9 +323,9 @@ impl Foragers {
         }
     }
 
-    /// Turns a rejection into a command. A `NoSlot` rejection becomes a `Return`, which has no penalty, in three cases:
-    /// closed attempts still occupy the forager's slots, the forager sets its prefetch automatically, or its open
-    /// attempts exceed its slots plus its prefetch.
+    /// Turns a rejection into a command. A `NoSlot` rejection becomes a `Return`, which has no penalty, in four cases:
+    /// closed attempts still occupy the forager's slots, the attempt's resources are not free there, the forager sets
+    /// its prefetch automatically, or its open attempts exceed its slots plus its prefetch.
     fn on_reject(&mut self, forager: ForagerNo, attempt: AttemptRef, reason: RejectReason) -> Command {
         let attempts = convert::attempt_id(attempt).into();
         if reason == RejectReason::Draining {
@@ -320,15 +333,16 @@ impl Foragers {
         }
         if reason == RejectReason::NoSlot {
             let is_over_full = |record: &Forager| record.open_count() > record.slots.saturating_add(record.prefetch);
-            let (runs_closed, is_expected) = self.context.read(|state| {
+            let (is_occupied, is_expected) = self.context.read(|state| {
                 let is_expected =
                     state.prefetches_automatically(forager) || state.forager(forager).is_some_and(is_over_full);
-                (self.dispatcher.runs_closed_attempts(state, forager), is_expected)
+                let has_request = state.request_of(convert::attempt_id(attempt).instance).is_some();
+                (has_request || self.dispatcher.runs_closed_attempts(state, forager), is_expected)
             });
-            if runs_closed {
+            if is_occupied {
                 self.liveness.pause(forager, self.now().plus(self.context.settings.policy.lease_ttl));
             }
-            if runs_closed || is_expected {
+            if is_occupied || is_expected {
                 return Command::Return { forager, attempts };
             }
         }
@@ -336,6 +350,7 @@ impl Foragers {
     }
 
     fn on_result(&mut self, session: Session, attempt: AttemptRef, command: Command, proposals: &mut Proposals) {
+        self.results.queue_usage(session.forager, proposals);
         if matches!(command, Command::End { .. }) {
             self.liveness.resume(session.forager);
         }

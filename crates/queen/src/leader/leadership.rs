@@ -3,7 +3,9 @@
 use std::time::Duration;
 
 use antfarm_model::{Epoch, ForagerNo, Incarnation};
-use antfarm_protocol::{FilesResult, ForagerMessage, Goodbye, Heartbeat, Hello, MaskedResult, Refused, TaskResult};
+use antfarm_protocol::{
+    AttemptUsages, FilesResult, ForagerMessage, Goodbye, Heartbeat, Hello, MaskedResult, Refused, TaskResult,
+};
 use antfarm_replication::{NotLeading, ProposeError};
 use antfarm_scheduler::{AccessCommand, Command, Entry, Outcome, Refusal, Settings};
 
@@ -131,8 +133,13 @@ impl Leadership {
         self.foragers.on_session_closed(id);
     }
 
-    pub(super) fn on_prefetch(&mut self, id: SessionId) {
-        self.foragers.on_prefetch(id);
+    /// Handles a change of a forager's prefetch offer or capacity.
+    pub(super) fn on_details(&mut self, id: SessionId) {
+        self.foragers.on_details(id);
+    }
+
+    pub(super) fn on_usage(&mut self, id: SessionId, sent: AttemptUsages) {
+        self.foragers.on_usage(id, sent, &mut self.proposals);
     }
 
     pub(super) fn on_goodbye(&mut self, id: SessionId, goodbye: Goodbye) {

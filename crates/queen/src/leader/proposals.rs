@@ -186,6 +186,8 @@ fn size_of_command(command: &Command) -> usize {
         Command::Schedule(command) => command.size(),
         Command::Files(command) => command.size(),
         Command::Flow(command) => command.size(),
+        Command::Resources(command) => command.size(),
+        Command::DefineTool(tool) => tool.resources.bytes(),
         Command::Request(command) => match **command {
             RequestCommand::Finish { error: Some(_), .. } => COMMAND_BYTES + RequestError::MAX_DETAIL_BYTES,
             RequestCommand::Guard { .. } | RequestCommand::Start(_) | RequestCommand::Finish { .. } => 0,
@@ -196,7 +198,6 @@ fn size_of_command(command: &Command) -> usize {
         #[expect(deprecated, reason = "released commands stay valid")]
         Command::PutTool(_)
         | Command::PutLimitedTool(_)
-        | Command::DefineTool(_)
         | Command::Lease(_)
         | Command::DeleteTool { .. }
         | Command::Submit(GraphSource::Uploaded { .. })

@@ -6,8 +6,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use antfarm_model::{ForagerNo, Outputs};
-use antfarm_protocol::{AttemptRef, ForagerMessage};
-use antfarm_scheduler::{AttemptId, AttemptOutcome, Command, FailureKind, Rule};
+use antfarm_protocol::{AttemptRef, AttemptUsages, ForagerMessage};
+use antfarm_scheduler::{AttemptId, AttemptOutcome, Command, FailureKind, ResourceCommand, Rule};
 
 use super::clock::Clock;
 use super::context::Context;
@@ -32,6 +32,8 @@ pub(super) struct Report {
 
 #[derive(Default)]
 pub(super) struct ResultTracker {
+    /// The latest usage that each forager reported, until it is queued for proposal.
+    usages: BTreeMap<ForagerNo, AttemptUsages>,
     /// Reported starts that are not queued for proposal yet.
     starts: BTreeSet<(ForagerNo, AttemptId)>,
     /// The monotonic time by which `starts` must be queued.
@@ -50,6 +52,20 @@ pub(super) enum Confirm {
 }
 
 impl ResultTracker {
+    pub(super) fn record_usage(&mut self, forager: ForagerNo, sent: AttemptUsages, proposals: &mut Proposals) {
+        self.queue_usage(forager, proposals);
+        self.usages.insert(forager, sent);
+    }
+
+    pub(super) fn queue_usage(&mut self, forager: ForagerNo, proposals: &mut Proposals) {
+        let Some(sent) = self.usages.remove(&forager) else { return };
+        let usages = sent.usages.iter().map(|one| (convert::attempt_id(one.attempt), one.usage)).collect();
+        proposals.queue(Item {
+            commands: vec![ResourceCommand::ReportUsage { forager, usages }.into()],
+            origin: Origin::Internal,
+        });
+    }
+
     pub(super) fn record_start(&mut self, clock: &Clock, forager: ForagerNo, attempt: AttemptId) {
         self.starts_due.get_or_insert_with(|| clock.monotonic() + START_DELAY);
         self.starts.insert((forager, attempt));

@@ -8,9 +8,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use antfarm_model::{Epoch, ForagerNo, Name};
-use antfarm_protocol::{ForagerMessage, HeartbeatAck, HistoryRead};
+use antfarm_protocol::{ForagerMessage, ForagerResources, HeartbeatAck, HistoryRead};
 use antfarm_replication::{ConfirmedLeadership as Confirmation, Leadership as Hint, NotLeading};
-use antfarm_scheduler::{Capability, Refusal};
+use antfarm_scheduler::{Capability, ForagerCapacity, Refusal};
 use tokio::sync::{Notify, mpsc, oneshot, watch};
 use tokio::time::MissedTickBehavior;
 
@@ -306,6 +306,14 @@ impl Task {
         }
     }
 
+    fn on_capacity(&mut self, id: SessionId, ForagerResources { capacity, enforcement }: ForagerResources) {
+        let Some(connection) = self.connections.get_mut(id) else { return };
+        connection.capacity = Some(Arc::new(ForagerCapacity { resources: capacity, enforcement }));
+        if let Some(leadership) = &mut self.leadership {
+            leadership.on_details(id);
+        }
+    }
+
     fn on_session_event(&mut self, event: SessionEvent) {
         match event {
             SessionEvent::Opened(id, sender, level) => self.connections.open(id, sender, level),
@@ -314,10 +322,16 @@ impl Task {
                     connection.labels = labels;
                 }
             }
+            SessionEvent::Capacity(id, sent) => self.on_capacity(id, *sent),
+            SessionEvent::Usage(id, sent, _permit) => {
+                if let Some(leadership) = &mut self.leadership {
+                    leadership.on_usage(id, sent);
+                }
+            }
             SessionEvent::Prefetch(id, offer) => {
                 if let (Some(connection), Some(leadership)) = (self.connections.get_mut(id), &mut self.leadership) {
                     connection.prefetch = Some(offer);
-                    leadership.on_prefetch(id);
+                    leadership.on_details(id);
                 }
             }
             SessionEvent::Goodbye(id, goodbye) => {

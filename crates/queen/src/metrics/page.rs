@@ -33,21 +33,24 @@ impl Page {
         label: &str,
         series: impl IntoIterator<Item = (impl Into<String>, impl Value)>,
     ) {
-        let series = series.into_iter().map(|(key, value)| {
-            let (mut pair, mut metric) = (LabelPair::default(), gauge(value));
-            pair.set_name(label.to_owned());
-            pair.set_value(key.into());
-            metric.set_label(vec![pair]);
-            metric
-        });
+        let series = series.into_iter().map(|(key, value)| labelled(gauge(value), label, key.into()));
         self.add(name, help, MetricType::GAUGE, series.collect());
     }
 
     pub(super) fn counter(&mut self, name: &str, help: &str, value: u64) {
-        let (mut counter, mut metric) = (Counter::default(), Metric::default());
-        counter.set_value(value.to_f64());
-        metric.set_counter(counter);
-        self.add(name, help, MetricType::COUNTER, vec![metric]);
+        self.add(name, help, MetricType::COUNTER, vec![counter(value)]);
+    }
+
+    /// Adds a counter with one series for each value of `label`.
+    pub(super) fn counters<'a>(
+        &mut self,
+        name: &str,
+        help: &str,
+        label: &str,
+        series: impl Iterator<Item = (&'a str, impl Value)>,
+    ) {
+        let series = series.map(|(key, value)| labelled(counter(value), label, key.to_owned()));
+        self.add(name, help, MetricType::COUNTER, series.collect());
     }
 
     pub(super) fn summary(&mut self, name: &str, help: &str, timed: Timed) {
@@ -102,6 +105,27 @@ fn gauge(value: impl Value) -> Metric {
     let mut gauge = Gauge::default();
     gauge.set_value(value.to_f64());
     Metric::from_gauge(gauge)
+}
+
+fn counter(value: impl Value) -> Metric {
+    let (mut counter, mut metric) = (Counter::default(), Metric::default());
+    counter.set_value(value.to_f64());
+    metric.set_counter(counter);
+    metric
+}
+
+fn labelled(mut metric: Metric, label: &str, value: String) -> Metric {
+    let mut pair = LabelPair::default();
+    pair.set_name(label.to_owned());
+    pair.set_value(value);
+    metric.set_label(vec![pair]);
+    metric
+}
+
+impl Value for f64 {
+    fn to_f64(self) -> f64 {
+        self
+    }
 }
 
 impl Value for u64 {

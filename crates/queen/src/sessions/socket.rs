@@ -172,6 +172,8 @@ async fn receive(
                     Some(Extension::HistoryChunk(chunk)) => SessionEvent::HistoryChunk(id, chunk, reserve().await),
                     Some(Extension::LongestLease(lease)) => SessionEvent::LongestLease(id, lease),
                     Some(Extension::Labels(sent)) => SessionEvent::Labels(id, sent.labels),
+                    Some(Extension::Capacity(sent)) => SessionEvent::Capacity(id, Box::new(sent)),
+                    Some(Extension::Usage(sent)) => SessionEvent::Usage(id, sent, reserve().await),
                     Some(Extension::Prefetch(offer)) => SessionEvent::Prefetch(id, offer),
                     Some(Extension::Goodbye(goodbye)) => {
                         if name.allows(&goodbye.name, shared) {

@@ -16,6 +16,9 @@ impl Step<'_> {
         let graph = self.graph(instances.graph)?;
         let shape = Arc::clone(&graph.shape);
         let alike: Vec<Instances> = graph.equal_ranges(instances).collect();
+        if let Some(request) = shape.request(instances.node) {
+            self.allocate(forager, instances, &request)?;
+        }
         for instances in alike {
             self.open(&Attempts { instances, fence }, forager, &shape);
         }

@@ -49,6 +49,7 @@ impl Step<'_> {
         self.state.core.foragers.remove(&forager);
         self.state.index.foragers.remove(&name);
         self.state.index.free.remove(forager);
+        self.state.index.allocations.remove(forager);
         self.state.index.auto_prefetching.remove(&forager);
         self.state.index.changed.forget(forager);
         self.emit(Event::ForagerForgotten { forager, name });

@@ -46,6 +46,7 @@ impl Step<'_> {
             record.suspect = false;
             record.lost = false;
             (record.protocol, record.labels, record.prefetch_tools, record.absence) = (None, None, None, None);
+            record.capacity = None;
             record.change_files(|files| files.marker = None);
             for attempt in record.open.iter_mut().flat_map(BTreeMap::values_mut) {
                 attempt.incarnation = incarnation;

@@ -66,6 +66,7 @@ impl State {
         }
         core.schedules.pause_all();
         core.uploads.clear();
+        core.reservations.clear();
         core.files.archive.restore(core.cluster_uid);
         core.files.restore(first_fence);
         core.removed_members.clear();

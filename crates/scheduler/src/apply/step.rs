@@ -254,7 +254,7 @@ impl<'a> Step<'a> {
 
     // Opening, closing and cancelling attempts.
 
-    /// Opens attempts for identical instances. The caller has checked the assignment.
+    /// Opens attempts for identical instances. The caller has checked the assignment, and allocated its resources.
     pub(super) fn open(&mut self, attempts: &Attempts, forager: ForagerNo, shape: &Shape) {
         let Attempts { instances, fence } = attempts;
         let class = shape.tool(instances.node).class.index();
@@ -290,6 +290,9 @@ impl<'a> Step<'a> {
         let class = shape.tool(instances.node).class.index();
         self.state.index.open_attempts.close(instances.graph, class, forager, instances.len);
         self.meter_close(&shape, &instances);
+        if let Some(request) = shape.request(instances.node) {
+            self.state.index.allocations.release(forager, &request, instances.len);
+        }
         let (ending, message) = how(&attempt);
         if let Some(started_at) = attempt.started_at {
             let timeout_at = started_at.plus(shape.timeout(instances.node));

@@ -64,7 +64,9 @@ impl Step<'_> {
     fn insert_graph(&mut self, mut content: Content) -> Result<GraphNo, Refusal> {
         let units =
             (content.ready.len() + content.later.len()) * cost::EVENT + content.roots.bucket_count() * cost::MOVE;
-        let at_once = self.can_afford(units);
+        // A request decides a node's subqueue, and depends on manifests, which the draft does not know.
+        let has_requests = content.outline.has_requests(|tool| self.state.tool_resources(tool.as_str()).is_some());
+        let at_once = self.can_afford(units) && !has_requests;
         if !at_once {
             content.withhold_roots(&mut self.state.garbage);
         }
@@ -144,7 +146,8 @@ impl State {
     /// The settings that a new graph copies from a tool's manifest; `None` without a manifest.
     pub(crate) fn tool_use(&self, name: &str) -> Option<ToolUse> {
         let copied = ToolUse::new(*self.index.tools.get(name)?, self.manifest(name)?);
-        Some(ToolUse { disconnect_grace: self.tool_grace(name), ..copied })
+        let resources = self.tool_record(name)?.resources.clone();
+        Some(ToolUse { disconnect_grace: self.tool_grace(name), resources, ..copied })
     }
 
     /// Whether a new graph derives idempotency keys from `for_each` items rather than indexes. The graph uses indexes

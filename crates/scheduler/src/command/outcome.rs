@@ -309,6 +309,9 @@ pub enum Refusal {
     /// An approval with `for_each` cannot be answered before it has items.
     #[error("this approval has no items yet: answer each item once its for_each list is known")]
     ApprovalWithoutItems,
+    /// The requests of the open attempts would exceed the forager's capacity.
+    #[error("the forager does not have the requested resources free")]
+    NoResources,
 }
 
 fn abbreviated_list(first: &[Name], count: usize) -> String {

@@ -33,9 +33,14 @@ pub(super) fn assign(mut placer: Placer<'_>, budget: usize) -> Vec<Command> {
 fn assign_all<'a>(mut queues: [impl ClassQueue<'a>; CLASSES], mut placer: Placer<'a>, budget: usize) -> Assignments {
     let mut turns = placer.in_flight.turns().unwrap_or(placer.state.core.turns);
     let mut assignments = Assignments::default();
+    let reserved = placer.place_reserved(budget);
+    for (class, forager, instance) in reserved.placed {
+        assignments.push(forager, instance);
+        turns.serve(class);
+    }
     fill(&mut assignments, budget, &mut queues, &mut placer, &mut turns);
     placer.set_wanted(Capacity::Room);
-    if CostClass::ALL.into_iter().any(|class| placer.has_capacity_left(class)) {
+    if !reserved.needs_slot && CostClass::ALL.into_iter().any(|class| placer.has_capacity_left(class)) {
         for queue in &mut queues {
             queue.begin_prefetching(&mut placer);
         }

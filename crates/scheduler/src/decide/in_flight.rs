@@ -2,10 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use antfarm_model::{CostClass, ForagerNo, GraphNo, NodeNo, ToolNo};
+use antfarm_model::{CostClass, ForagerNo, GraphNo, NodeNo, Resources, ToolNo};
 
 use super::speculation::Foreseen;
-use crate::command::{Command, LeaseCommand};
+use crate::command::{Command, LeaseCommand, ResourceCommand};
 use crate::machine::State;
 use crate::state::{AttemptId, Attempts, CLASSES, GraphRecord, InstanceId, Instances, Turns};
 
@@ -60,6 +60,11 @@ struct Proposal {
     freed: Taken,
     opened: Tally,
     closed: Tally,
+    /// The resources that the proposal allocates on each forager.
+    allocated: BTreeMap<ForagerNo, Resources>,
+    released: BTreeMap<ForagerNo, Resources>,
+    /// Whether the proposal replaces the reservations.
+    reserves: bool,
     /// One of the attempts that the proposal closes. As long as the state shows this attempt as open, the proposal has
     /// not been applied.
     open: Option<(AttemptId, ForagerNo)>,
@@ -99,6 +104,7 @@ impl InFlight {
                     self.taken.entry(*forager).or_default()[class.index()] += instances.len;
                     self.turns.get_or_insert(state.core.turns).serve(class);
                     noted.opened.count(state, instances);
+                    count_request(&mut noted.allocated, state, *forager, instances);
                     self.last_assigned = Some(*forager);
                 }
                 Command::Suspect { forager, .. } | Command::Trust { forager, .. } | Command::Lose { forager, .. } => {
@@ -113,6 +119,7 @@ impl InFlight {
                 Command::Lease(command) => foragers.extend(command.blocked_forager(state)),
                 Command::Access(command) => foragers.extend(command.revoked_forager(state)),
                 Command::Submit(_) => noted.submits = true,
+                Command::Resources(command) => noted.reserves |= matches!(**command, ResourceCommand::Reserve(_)),
                 Command::Schedule(_) => noted.submits |= command.scheduled_graph().is_some(),
                 #[expect(deprecated, reason = "released commands stay valid")]
                 Command::PutTool(_)
@@ -221,6 +228,23 @@ impl InFlight {
         (opened, closed)
     }
 
+    /// What will be allocated on the foragers whose allocations the proposals change. Like the tallies, it may be too
+    /// high.
+    pub(crate) fn allocations(&self, state: &State) -> BTreeMap<ForagerNo, Resources> {
+        let mut all = BTreeMap::new();
+        for (no, more) in self.proposals.values().flat_map(|proposal| &proposal.allocated) {
+            all.entry(*no).or_insert_with(|| state.allocated(*no)).add(more, 1);
+        }
+        for (no, less) in self.closing(state).flat_map(|proposal| &proposal.released) {
+            all.entry(*no).or_insert_with(|| state.allocated(*no)).subtract(less, 1);
+        }
+        all
+    }
+
+    pub(crate) fn changes_reservations(&self) -> bool {
+        self.proposals.values().any(|proposal| proposal.reserves)
+    }
+
     /// The proposals that close attempts and have not been applied.
     fn closing(&self, state: &State) -> impl Iterator<Item = &Proposal> {
         let is_open = |(id, holder): (AttemptId, ForagerNo)| state.holder(&id) == Some(holder);
@@ -253,8 +277,16 @@ impl Proposal {
         let Some(first) = open.next() else { return };
         let len = open.fold(1, |len, _| len + 1);
         self.freed.entry(forager).or_default()[graph.shape().tool(first.instance.node).class.index()] += len;
-        self.closed.count(state, &Instances { len, ..attempts.instances });
+        let closed = Instances { len, ..attempts.instances };
+        self.closed.count(state, &closed);
+        count_request(&mut self.released, state, forager, &closed);
         self.open.get_or_insert((first, forager));
+    }
+}
+
+fn count_request(sums: &mut BTreeMap<ForagerNo, Resources>, state: &State, forager: ForagerNo, instances: &Instances) {
+    if let Some(request) = state.request_of(instances.first()) {
+        sums.entry(forager).or_default().add(&request, instances.len);
     }
 }
 

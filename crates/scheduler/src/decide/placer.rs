@@ -4,6 +4,9 @@
 //! room, once per decision. For nodes with `requires`, labels are compared with each forager that has the tool and
 //! capacity.
 
+mod resources;
+
+use std::cell::OnceCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -26,6 +29,8 @@ pub(super) enum Place {
     /// No instance of this node can be placed, for example because all free foragers rejected the node. Other nodes in
     /// the subqueue might be.
     SkipNode,
+    /// No forager has the resources for this node, but one may have them for a smaller node in the subqueue.
+    TooLarge,
     /// No instance in this subqueue can be placed.
     Full,
 }
@@ -55,6 +60,8 @@ pub(super) struct Placer<'a> {
     last: Option<ForagerNo>,
     /// For `least_loaded`: the foragers with spare capacity, ordered by load. Built on first use.
     by_load: BTreeSet<(i64, ForagerNo)>,
+    /// Built on first use.
+    ledger: OnceCell<resources::Ledger>,
 }
 
 impl<'a> Placer<'a> {
@@ -80,6 +87,7 @@ impl<'a> Placer<'a> {
             policy: state.settings().map(|settings| settings.placement).unwrap_or_default(),
             last: in_flight.last_assigned().or(state.index.last_assigned),
             by_load: BTreeSet::new(),
+            ledger: OnceCell::new(),
         }
     }
 
@@ -113,6 +121,9 @@ impl<'a> Placer<'a> {
     /// Whether the limits allow another attempt from the subqueue, and a forager that could run it has the wanted
     /// capacity.
     pub(super) fn has_place(&mut self, class: CostClass, subqueue: &SubqueueId) -> bool {
+        if subqueue.size.is_some() {
+            return self.permits.allow(subqueue) && self.may_fit_any(class, subqueue);
+        }
         self.first_place(class, subqueue).is_some()
     }
 
@@ -135,6 +146,9 @@ impl<'a> Placer<'a> {
         }
         if self.state.graph_restore_wait(id.graph, self.now.elapsed).is_some() {
             return Place::SkipNode;
+        }
+        if subqueue.size.is_some() {
+            return self.place_request(class, subqueue, id);
         }
         let Some(first) = self.first_place(class, subqueue) else { return Place::Full };
         let from = |start| self.candidates(self.wanted, class, Some(subqueue.tool), start);

@@ -109,6 +109,7 @@ impl<'a> Queue<'a> {
         self.push_head(placer, at);
         let (subqueue, waiting) = &mut self.subqueues[at];
         if let Some(need_slots) = &mut self.need_slots
+            && subqueue.size.is_none()
             && waiting.peek().is_some()
             && placer.permits.allow(subqueue)
             && placer.would_starve(self.class, subqueue)
@@ -120,6 +121,11 @@ impl<'a> Queue<'a> {
     fn push_head(&mut self, placer: &mut Placer<'a>, at: usize) {
         let (subqueue, waiting) = &mut self.subqueues[at];
         let head = waiting.peek().copied();
+        if let Some(need_slots) = self.need_slots.as_mut().filter(|_| subqueue.size.is_some()) {
+            // Instances with a request are never prefetched. They hold up others only if a slot is all they lack.
+            need_slots.extend((head.is_some() && placer.has_place(self.class, subqueue)).then_some(at));
+            return;
+        }
         self.heads.extend(head.map(|head| Reverse((head, at))));
         let Some(need_slots) = &mut self.need_slots else { return };
         let needs_slot = head.is_some_and(|head| placer.state.needs_slot(head.instance.graph, head.instance.node));
@@ -150,6 +156,13 @@ impl<'a> ClassQueue<'a> for Queue<'a> {
                     let InstanceId { graph, node, .. } = head.instance;
                     self.subqueues[at].1 = self.waiting(placer, subqueue, (head.deadline, graph, NodeNo(node.0 + 1)));
                     self.push_head(placer, at);
+                }
+                Place::TooLarge => {
+                    let after = (head.deadline, head.instance.graph, NodeNo(head.instance.node.0 + 1));
+                    if let Some(next) = placer.next_fitting((self.class, subqueue, self.only), after) {
+                        self.subqueues[at].1 = self.waiting(placer, subqueue, next);
+                        self.push_head(placer, at);
+                    }
                 }
                 Place::Full if !placer.has_capacity_left(self.class) => return None,
                 Place::Full => {}

@@ -48,6 +48,9 @@ fn recall_from(
     for (id, _) in unstarted.take(beyond as usize) {
         let Some(graph) = state.graph(id.instance.graph) else { continue };
         let shape = graph.shape();
+        if shape.request(id.instance.node).is_some() {
+            continue; // it has a slot, and may fit nowhere else
+        }
         let (tool, node) = (shape.tool(id.instance.node).tool, shape.node(id.instance.node));
         let may_run = |forager: &Forager| {
             let pinned_here = node.is_some_and(|node| node.pin.is_none_or(|pin| *pin == forager.name));

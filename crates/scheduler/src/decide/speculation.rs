@@ -160,7 +160,8 @@ impl Speculation<'_> {
         let too_early = spec.not_before.is_some_and(|moment| moment > now.wall);
         let too_late = spec.deadline.is_some_and(|deadline| deadline <= now.wall);
         let (class, subqueue) = (shape.tool(node).class, SubqueueId::of(shape, graph, node));
-        let is_limited = subqueue.capped.is_some() || state.core.limiter(subqueue.tool).is_some();
+        let is_limited =
+            subqueue.capped.is_some() || subqueue.size.is_some() || state.core.limiter(subqueue.tool).is_some();
         if too_early || too_late || is_limited || !shape.is_unconditional(node) || self.others_wait(class, &subqueue) {
             return;
         }

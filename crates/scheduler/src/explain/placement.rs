@@ -44,6 +44,7 @@ impl View<'_> {
             placement,
             Reason::AboutToBeAssigned
                 | Reason::NoFreeSlot { .. }
+                | Reason::NoFreeResources { .. }
                 | Reason::InQueue { .. }
                 | Reason::FairShare { .. }
                 | Reason::PinNotMet { obstacle: Obstacle::Full, .. }
@@ -95,10 +96,16 @@ impl View<'_> {
         if there.iter().any(lacks_store) && !there.iter().any(|forager| self.has_file_support(forager)) {
             return Reason::NoForagerWithStore { tool: name.clone(), has_store: self.state.store_marker().is_some() };
         }
+        if let Some(reason) = self.too_large(&mut there) {
+            return reason;
+        }
         let obstacles: Vec<(&Forager, Option<Obstacle>)> =
             there.iter().map(|forager| (*forager, self.obstacle(forager, tool.tool))).collect();
         if obstacles.iter().any(|(_, obstacle)| obstacle.is_none()) {
             return Reason::AboutToBeAssigned;
+        }
+        if let Some(reason) = self.lacks_resources(&obstacles) {
+            return reason;
         }
         let full = obstacles.iter().filter(|(_, obstacle)| *obstacle == Some(Obstacle::Full)).count();
         let others = obstacles
@@ -127,7 +134,16 @@ impl View<'_> {
         let obstacle = match self.state.forager_named(pin.as_str()) {
             None => Some(Obstacle::Unknown),
             Some(forager) if !forager.tools.contains(&tool) => Some(Obstacle::LacksTool),
-            Some(forager) => self.obstacle(forager, tool),
+            Some(forager) => {
+                let obstacle = self.obstacle(forager, tool);
+                if obstacle == Some(Obstacle::Full)
+                    && let Some(reason) =
+                        self.too_large(&mut vec![forager]).or_else(|| self.lacks_resources(&[(forager, obstacle)]))
+                {
+                    return reason;
+                }
+                obstacle
+            }
         };
         obstacle.map_or(Reason::AboutToBeAssigned, |obstacle| Reason::PinNotMet { forager: pin.clone(), obstacle })
     }
@@ -180,6 +196,6 @@ impl View<'_> {
             return Some(Obstacle::HasAttempt);
         }
         let class = self.graph.shape().tool(self.id.node).class;
-        (forager.free(class, &[0; 3]) == 0).then_some(Obstacle::Full)
+        (forager.free(class, &[0; 3]) == 0 || !self.fits_on(forager)).then_some(Obstacle::Full)
     }
 }

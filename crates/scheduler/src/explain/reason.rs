@@ -250,6 +250,15 @@ pub enum Reason {
     },
     /// A condition, a sub-graph, an approval or `optional` decides the state.
     Flow(super::FlowReason),
+    /// No forager could hold the request, even if it ran nothing else.
+    NoForagerWithResources(Box<super::Shortage>),
+    /// The request fits on no forager now.
+    NoFreeResources {
+        /// What is free on the forager that is reserved for the instance, or else on the closest one.
+        shortage: Box<super::Shortage>,
+        /// The path of the instance for which that forager keeps resources free, if any.
+        reserved_for: Option<String>,
+    },
 }
 
 /// Why an instance was cancelled or skipped.
@@ -365,6 +374,8 @@ impl Reason {
             Self::Cancelled(_) => "cancelled",
             Self::Skipped(_) => "skipped",
             Self::Flow(reason) => reason.code(),
+            Self::NoForagerWithResources(_) => "no_forager_with_resources",
+            Self::NoFreeResources { .. } => "no_free_resources",
         }
     }
 
@@ -407,6 +418,8 @@ impl Reason {
             | Self::Expired { .. }
             | Self::Cancelled(_)
             | Self::Flow(_)
+            | Self::NoForagerWithResources(_)
+            | Self::NoFreeResources { .. }
             | Self::Skipped(_) => Vec::new(),
         }
     }

@@ -4,9 +4,9 @@ use std::fmt;
 
 use antfarm_model::{EffectClass, Fence, Name, SHELL_TOOL, Span, When};
 
-use super::Explanation;
 use super::reason::{Cause, Obstacle, Reason};
 use super::words::{Plural, RoundedSpan};
+use super::{Explanation, resources};
 use crate::command::{Blocker, BlockerState};
 use crate::state::{CancelReason, InstanceState};
 
@@ -113,6 +113,8 @@ impl fmt::Display for Reason {
             }
             Self::Cancelled(cause) | Self::Skipped(cause) => cause.fmt(f),
             Self::Flow(reason) => reason.fmt(f),
+            Self::NoForagerWithResources(shortage) => write!(f, "no forager is large enough: {shortage}"),
+            Self::NoFreeResources { shortage, .. } => write!(f, "{shortage} to spare"),
         }
     }
 }
@@ -211,6 +213,10 @@ impl Explanation {
                 return None;
             }
             Reason::Flow(reason) => return reason.change(&self.path),
+            Reason::NoForagerWithResources(_) => {
+                "start a larger forager, set `[resources]` on one, or request less".into()
+            }
+            Reason::NoFreeResources { reserved_for, .. } => resources::change(reserved_for.as_deref(), &self.path),
             Reason::Failed { .. } | Reason::Expired { .. } | Reason::Cancelled(_) | Reason::Skipped(_) => {
                 format!("`antfarm graph retry {graph}` runs it again and keeps what succeeded")
             }

@@ -5,18 +5,21 @@
 //! graph therefore moves few buckets, and an array of a million instances is one range.
 
 mod moves;
+mod sized;
 
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::{Bound, Range};
 
-use antfarm_model::{CostClass, GraphNo, NodeNo, ToolNo, WallTime};
+use antfarm_model::{CostClass, GraphNo, NodeNo, Resources, ToolNo, WallTime};
 
 use super::subqueues::{QueueItem, QueuePosition, SubqueueId, Subqueues};
 use super::throttle::Throttle;
 use crate::collections::{of_map, of_set};
 use crate::state::{CLASSES, GraphPhase, GraphRecord, InstanceId, InstanceState, Instances, Shape};
 use moves::Move;
+
+pub use sized::Demand;
 
 pub(super) const NEVER: WallTime = WallTime(u64::MAX);
 
@@ -29,6 +32,8 @@ pub(super) struct Bucket {
     pub(super) ranges: Ranges,
     /// The number of instances in the bucket.
     pub(super) size: u64,
+    /// `None` in a subqueue without requests.
+    pub(super) requests: Option<Box<sized::Requests>>,
 }
 
 /// A range bound that sorts before all other bucket keys of a graph.
@@ -63,9 +68,12 @@ impl Bucket {
         })
     }
 
-    fn take(&mut self, instances: &Instances) -> bool {
+    fn take(&mut self, instances: &Instances, request: Option<&Resources>) -> bool {
         let taken = take_range(&mut self.ranges, instances);
         self.size -= if taken { u64::from(instances.len) } else { 0 };
+        if let Some(request) = request.filter(|_| taken) {
+            self.take_request(instances, request);
+        }
         taken
     }
 }
@@ -81,12 +89,13 @@ impl ReadyQueues {
     pub(crate) fn add(&mut self, shape: &Shape, instances: Instances) {
         let key = key_of(shape, instances.graph, instances.node);
         let graph = instances.graph;
+        let request = key.1.size.as_ref().and_then(|_| shape.request(instances.node));
         let bucket = if let Some(buckets) = self.parking_for(graph, &key) {
             buckets.entry(key).or_default()
         } else {
             let (class, subqueue, deadline) = &key;
             self.counts[*class] += u64::from(instances.len);
-            match self.classes[*class].change(subqueue).entry((*deadline, graph)) {
+            match self.classes[*class].bucket(subqueue, (*deadline, graph)) {
                 Entry::Occupied(bucket) => bucket.into_mut(),
                 Entry::Vacant(place) => {
                     self.of_graph.insert((graph, key));
@@ -96,6 +105,9 @@ impl ReadyQueues {
             }
         };
         bucket.size += u64::from(instances.len);
+        if let Some(request) = &request {
+            bucket.add_request(&instances, request);
+        }
         if instances.len == shape.instances(instances.node) && !shape.expands(instances.node) {
             bucket.ranges.insert((instances.node, 0), instances.len); // a whole node has no adjacent ranges to merge with
         } else {
@@ -106,19 +118,20 @@ impl ReadyQueues {
     /// Removes instances if they are queued. The instances of a stopped graph are not queued.
     pub(crate) fn take(&mut self, shape: &Shape, instances: &Instances) {
         let (graph, key) = (instances.graph, key_of(shape, instances.graph, instances.node));
+        let request = key.1.size.as_ref().and_then(|_| shape.request(instances.node));
         if let Some(buckets) = self.parking_for(graph, &key) {
             let Entry::Occupied(mut bucket) = buckets.entry(key) else { return };
-            bucket.get_mut().take(instances);
+            bucket.get_mut().take(instances, request.as_ref());
             if bucket.get().size == 0 {
                 bucket.remove();
             }
             return;
         }
         let (class, subqueue, deadline) = &key;
-        let Entry::Occupied(mut bucket) = self.classes[*class].change(subqueue).entry((*deadline, graph)) else {
+        let Entry::Occupied(mut bucket) = self.classes[*class].bucket(subqueue, (*deadline, graph)) else {
             return;
         };
-        if bucket.get_mut().take(instances) {
+        if bucket.get_mut().take(instances, request.as_ref()) {
             self.counts[*class] -= u64::from(instances.len);
         }
         if bucket.get().size == 0 {
@@ -138,7 +151,7 @@ impl ReadyQueues {
     pub(super) fn attach(&mut self, graph: GraphNo, key: BucketKey, bucket: Bucket) {
         let (class, subqueue, deadline) = &key;
         self.counts[*class] += bucket.size;
-        self.classes[*class].change(subqueue).insert((*deadline, graph), bucket);
+        self.classes[*class].bucket(subqueue, (*deadline, graph)).or_insert(bucket);
         self.of_graph.insert((graph, key));
         self.changed.push(graph);
     }
@@ -268,8 +281,10 @@ impl ReadyQueues {
     /// Memory use of the ranges in bytes. O(buckets).
     pub(crate) fn bytes(&self) -> usize {
         let buckets = self.classes.iter().flat_map(Subqueues::all_buckets);
-        let ranges: usize =
-            buckets.chain(self.parked.values().flat_map(BTreeMap::values)).map(|bucket| of_map(&bucket.ranges)).sum();
+        let ranges: usize = buckets
+            .chain(self.parked.values().flat_map(BTreeMap::values))
+            .map(|bucket| of_map(&bucket.ranges) + bucket.request_bytes())
+            .sum();
         ranges + of_set(&self.of_graph)
     }
 }

@@ -31,19 +31,25 @@ impl Roots {
             let range = |node| ((node, 0), outline.shape().instances(node));
             let ranges: BTreeMap<_, _> = nodes.into_iter().map(range).collect();
             let size = ranges.values().map(|len| u64::from(*len)).sum();
-            Bucket { ranges, size }
+            Bucket { ranges, size, requests: None }
         };
         Self(of_queues.into_iter().map(|(key, nodes)| (key, bucket(nodes))).collect())
     }
 }
 
 impl ReadyQueues {
-    /// Queues the roots of a new graph. O(log n) for each queue.
+    /// Queues the roots of a new graph without requests. O(log n) for each queue.
     pub(crate) fn add_roots(&mut self, graph: GraphNo, shape: &Shape, roots: Roots) {
         for ((tool, pin, requires, files, deadline), bucket) in roots.0 {
             let tool = &shape.tools()[tool as usize];
-            let subqueue =
-                SubqueueId { tool: tool.tool, pin, requires, files, capped: shape.max_parallel().map(|_| graph) };
+            let subqueue = SubqueueId {
+                tool: tool.tool,
+                pin,
+                requires,
+                files,
+                capped: shape.max_parallel().map(|_| graph),
+                size: None,
+            };
             self.attach(graph, (tool.class.index(), subqueue, deadline.unwrap_or(NEVER)), bucket);
         }
     }

@@ -2,11 +2,13 @@
 //! the same foragers may run.
 
 use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
 use std::sync::Arc;
 
 use antfarm_model::{GraphNo, Labels, Name, NodeNo, ToolNo, WallTime};
 
 use super::ready::Bucket;
+use super::size::{SizeClass, SizeMap};
 use super::throttle::Throttle;
 use crate::state::{FileSupport, InstanceId, Shape};
 
@@ -19,6 +21,8 @@ pub(crate) struct SubqueueId {
     pub(crate) files: FileSupport,
     /// The instances' graph if it has `max_parallel`; such a graph gets subqueues of its own.
     pub(crate) capped: Option<GraphNo>,
+    /// `None` for instances without a request.
+    pub(crate) size: Option<SizeClass>,
 }
 
 impl SubqueueId {
@@ -30,12 +34,13 @@ impl SubqueueId {
             requires: shape.requires(node).cloned(),
             files: shape.file_support(node),
             capped: shape.max_parallel().map(|_| graph),
+            size: shape.request(node).as_ref().map(SizeClass::of),
         }
     }
 
     /// A range bound that sorts before all other subqueues of the tool.
     pub(super) const fn first_of(tool: ToolNo) -> Self {
-        Self { tool, pin: None, requires: None, files: FileSupport::None, capped: None }
+        Self { tool, pin: None, requires: None, files: FileSupport::None, capped: None, size: None }
     }
 }
 
@@ -71,6 +76,10 @@ struct Subqueue {
     /// The subqueue's key in `unthrottled` or `throttled`.
     front: Option<QueueItem>,
     is_throttled: bool,
+    /// The smallest request in each bucket, as of the last `reorder`.
+    sizes: SizeMap<(WallTime, GraphNo)>,
+    /// The buckets with requests that have changed since then.
+    resized: Vec<(WallTime, GraphNo)>,
 }
 
 impl Subqueues {
@@ -79,12 +88,25 @@ impl Subqueues {
         self.all.get(subqueue).map(|queue| &queue.buckets)
     }
 
-    /// Mutable access to a subqueue's buckets. Marks the subqueue as changed.
-    pub(super) fn change(&mut self, subqueue: &SubqueueId) -> &mut Buckets {
+    /// A subqueue's buckets, and the smallest request in each.
+    pub(super) fn sizes(&self, subqueue: &SubqueueId) -> Option<(&Buckets, &SizeMap<(WallTime, GraphNo)>)> {
+        self.all.get(subqueue).map(|queue| (&queue.buckets, &queue.sizes))
+    }
+
+    /// Mutable access to a bucket. Marks it and its subqueue as changed.
+    pub(super) fn bucket(
+        &mut self,
+        subqueue: &SubqueueId,
+        key: (WallTime, GraphNo),
+    ) -> Entry<'_, (WallTime, GraphNo), Bucket> {
         if self.changed.last() != Some(subqueue) {
             self.changed.push(subqueue.clone());
         }
-        &mut self.all.entry(subqueue.clone()).or_default().buckets
+        let queue = self.all.entry(subqueue.clone()).or_default();
+        if subqueue.size.is_some() && queue.resized.last() != Some(&key) {
+            queue.resized.push(key);
+        }
+        queue.buckets.entry(key)
     }
 
     /// Reorders the changed subqueues, so that a subqueue moves at most once per entry. O(log n) for each change.
@@ -92,6 +114,9 @@ impl Subqueues {
         let Self { all, unthrottled, throttled, changed } = self;
         for subqueue in changed.drain(..) {
             let Some(queue) = all.get_mut(&subqueue) else { continue };
+            for key in queue.resized.drain(..) {
+                queue.sizes.set(key, queue.buckets.get(&key).and_then(Bucket::least));
+            }
             let (front, is_throttled) = (first_of(&queue.buckets), throttle.is_throttled(&subqueue));
             if (front, is_throttled) != (queue.front, queue.is_throttled) {
                 let from = if queue.is_throttled { &mut *throttled } else { &mut *unthrottled };

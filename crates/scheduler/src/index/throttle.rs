@@ -21,6 +21,14 @@ pub(crate) struct Throttle {
 }
 
 impl Throttle {
+    pub(crate) fn holds_tool(&self, tool: ToolNo) -> bool {
+        self.tools.contains_key(&tool)
+    }
+
+    pub(crate) fn holds_graph(&self, graph: GraphNo) -> bool {
+        self.graphs.contains(&graph)
+    }
+
     /// The attempts that count against a tool's limits: open attempts, and closed attempts whose programs may still
     /// run.
     pub(crate) fn usage(&self, tool: ToolNo) -> ToolUsage {

@@ -39,7 +39,8 @@ impl State {
     }
 
     /// Whether a forager has all of the required labels.
-    pub(crate) fn meets(&self, forager: ForagerNo, requires: Option<&Arc<Labels>>) -> bool {
+    #[doc(hidden)]
+    pub fn meets(&self, forager: ForagerNo, requires: Option<&Arc<Labels>>) -> bool {
         requires.is_none_or(|requires| {
             let labels = self.forager_labels(forager);
             labels.is_some_and(|labels| requires.iter().all(|(name, value)| labels.get(name) == Some(value)))

@@ -80,6 +80,7 @@ impl State {
             timers,
             waits,
             free,
+            allocations,
             auto_prefetching,
             throttle,
             shares,
@@ -105,6 +106,7 @@ impl State {
             "the shares of graphs are derived"
         );
         assert_eq!(*free, derived.free, "the index of free slots is derived");
+        assert_eq!(*allocations, derived.allocations, "the allocated and spare resources are derived");
         assert_eq!(*auto_prefetching, derived.auto_prefetching, "the foragers that size their prefetch are derived");
         assert!(timers.covers(&derived.timers, self.core.elapsed), "every timer that is needed is set");
         let of_foragers = |timers: &Timers| timers.of_foragers(self.core.elapsed).cloned().collect::<Vec<_>>();

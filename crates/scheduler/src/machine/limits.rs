@@ -17,10 +17,12 @@ impl State {
     }
 
     /// Whether attempts of a node must start as soon as they reach a forager, and so are never prefetched. This holds
-    /// for irrevocable and rate-limited tools.
+    /// for irrevocable and rate-limited tools, and for nodes with a request.
     pub fn needs_slot(&self, graph: GraphNo, node: NodeNo) -> bool {
         let has_rate = |tool| self.core.limiter(tool).is_some_and(|limiter| limiter.limits.rate.is_some());
         let shape = self.graph(graph).map(GraphRecord::shape);
-        shape.is_some_and(|shape| shape.is_irrevocable(node) || has_rate(shape.tool(node).tool))
+        shape.is_some_and(|shape| {
+            shape.is_irrevocable(node) || has_rate(shape.tool(node).tool) || shape.request(node).is_some()
+        })
     }
 }

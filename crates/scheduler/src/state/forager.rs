@@ -10,6 +10,7 @@ use antfarm_model::{
 };
 use serde::{Deserialize, Serialize};
 
+use super::ForagerCapacity;
 use super::ids::{AttemptId, InstanceId};
 use super::instance::AttemptTimes;
 use super::quarantine::Penalties;
@@ -105,6 +106,8 @@ pub(crate) struct ForagerRecord {
     pub(crate) absence: Option<Absence>,
     /// `None` while all its fields have their defaults.
     pub(crate) files: Option<Box<ForagerFiles>>,
+    /// `None` until the current incarnation has reported it.
+    pub(crate) capacity: Option<Arc<ForagerCapacity>>,
 }
 
 /// A forager's store, and its uploads to it.
@@ -131,7 +134,7 @@ pub(crate) enum Absence {
 
 impl From<Forager> for ForagerRecord {
     fn from(forager: Forager) -> Self {
-        Self { forager, protocol: None, labels: None, prefetch_tools: None, absence: None, files: None }
+        Self { forager, protocol: None, labels: None, prefetch_tools: None, absence: None, files: None, capacity: None }
     }
 }
 

@@ -5,7 +5,7 @@ use std::fmt;
 use std::ops::Deref;
 use std::sync::Arc;
 
-use antfarm_model::{Elapsed, Epoch, Fence, ForagerNo, Outputs, WallTime};
+use antfarm_model::{Elapsed, Epoch, Fence, ForagerNo, Outputs, ResourceUsage, WallTime};
 use serde::{Deserialize, Serialize};
 
 use super::kinds::{FailureKind, RejectReason, VerdictKind};
@@ -222,9 +222,18 @@ pub struct Instance {
 #[serde(transparent)]
 pub(crate) struct History {
     pub(crate) attempts: AttemptHistory,
-    /// The files of the attempt whose result the instance has.
+    /// `None` while it is empty.
     #[serde(skip)]
+    pub(crate) extras: Option<Box<Extras>>,
+}
+
+/// What only the attempts of programs add to a history.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub(crate) struct Extras {
+    /// The files of the attempt whose result the instance has.
     pub(crate) outputs: Option<Box<Outputs>>,
+    /// What the recent attempts used.
+    pub(crate) usages: Vec<(Fence, ResourceUsage)>,
 }
 
 /// The attempt history and result of an instance.
@@ -301,13 +310,38 @@ impl Instance {
     /// The committed files, if the instance succeeded with any.
     #[doc(hidden)]
     pub fn outputs(&self) -> Option<&Outputs> {
-        self.history.as_ref()?.outputs.as_deref()
+        self.extras()?.outputs.as_deref()
     }
 
     pub(crate) fn set_outputs(&mut self, outputs: Option<&Outputs>) {
         if self.outputs() != outputs {
-            Arc::make_mut(self.history.get_or_insert_default()).outputs = outputs.copied().map(Box::new);
+            self.change_extras(|extras, _| extras.outputs = outputs.copied().map(Box::new));
         }
+    }
+
+    /// What an attempt's program used, if its forager reported that.
+    #[doc(hidden)]
+    pub fn usage(&self, fence: Fence) -> Option<ResourceUsage> {
+        self.extras()?.usages.iter().find(|(of, _)| *of == fence).map(|(_, usage)| *usage)
+    }
+
+    /// Records an attempt's usage, and drops that of attempts which the history no longer lists.
+    pub(crate) fn add_usage(&mut self, fence: Fence, usage: ResourceUsage) {
+        self.change_extras(|extras, history| {
+            extras.usages.retain(|(of, _)| history.forager_of(*of).is_some());
+            extras.usages.reserve_exact(1);
+            extras.usages.push((fence, usage));
+        });
+    }
+
+    fn extras(&self) -> Option<&Extras> {
+        self.history.as_ref()?.extras.as_deref()
+    }
+
+    fn change_extras(&mut self, change: impl FnOnce(&mut Extras, &AttemptHistory)) {
+        let History { attempts, extras } = Arc::make_mut(self.history.get_or_insert_default());
+        change(extras.get_or_insert_default(), attempts);
+        extras.take_if(|extras| **extras == Extras::default());
     }
 
     /// Memory use of the instance's history in bytes.
@@ -326,6 +360,12 @@ impl Instance {
 }
 
 impl AttemptHistory {
+    /// The forager of an open or recently closed attempt.
+    pub(crate) fn forager_of(&self, fence: Fence) -> Option<ForagerNo> {
+        let open = self.open.iter().find(|open| open.fence == fence).map(|open| open.forager);
+        open.or_else(|| Some(self.closed.iter().find(|closed| closed.fence == fence)?.forager))
+    }
+
     pub(crate) fn remember(&mut self, attempt: ClosedAttempt) {
         if self.closed.len() >= Instance::MAX_CLOSED {
             let oldest = self.closed.remove(0);
@@ -347,8 +387,15 @@ impl History {
         allocated(COUNTERS + size_of::<Self>())
             + allocated(open.capacity() * size_of::<OpenAttempt>())
             + allocated(closed.capacity() * size_of::<ClosedAttempt>())
-            + self.outputs.as_deref().map_or(0, |outputs| allocated(size_of_val(outputs)))
+            + self.extras.as_deref().map_or(0, Extras::bytes)
             + texts.map(|text| of_text(text)).sum::<usize>()
+    }
+}
+
+impl Extras {
+    fn bytes(&self) -> usize {
+        let outputs = self.outputs.as_deref().map_or(0, size_of_val);
+        [size_of::<Self>(), outputs, size_of_val(&*self.usages)].into_iter().map(allocated).sum()
     }
 }
 
@@ -363,6 +410,6 @@ mod tests {
         instance.history_mut().attempts = 1;
         assert!(instance.history_bytes() > 0 && instance.attempts == 1);
         assert_eq!(size_of::<Instance>(), 16);
-        assert_eq!(instance.history_bytes(), 128, "the pointer to outputs must not raise the size class");
+        assert_eq!(instance.history_bytes(), 128, "the pointer to extras must not raise the size class");
     }
 }

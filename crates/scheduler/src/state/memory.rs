@@ -41,6 +41,7 @@ fn of_forager(forager: &ForagerRecord) -> usize {
     let tools: usize = sets.map(|tools| of_shared::<BTreeSet<ToolNo>>() + of_set(tools)).sum();
     of_shared::<ForagerRecord>()
         + forager.labels.as_deref().map_or(0, label_bytes)
+        + forager.capacity.as_deref().map_or(0, |capacity| COUNTERS + capacity.resources.bytes())
         + of_text(forager.name.as_str())
         + forager.files.as_deref().map_or(0, |files| allocated(size_of_val(files)) + of_set(&files.uploading))
         + tools

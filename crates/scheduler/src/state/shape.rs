@@ -16,7 +16,7 @@ use std::sync::{Arc, LazyLock};
 
 use antfarm_model::{
     Backoff, Control, CostClass, EffectClass, GraphDefinition, Labels, Manifest, Name, NodeNo, NodeOptions, OnCancel,
-    OnDeadline, OnFailure, Span, ToolNo, WallTime, When,
+    OnDeadline, OnFailure, Resources, Span, ToolNo, WallTime, When,
 };
 use serde::{Deserialize, Serialize};
 
@@ -54,6 +54,9 @@ pub struct ToolUse {
     /// How long attempts may outlive their lease.
     #[serde(skip)]
     pub(crate) disconnect_grace: Option<Span>,
+    /// The default request.
+    #[serde(skip)]
+    pub(crate) resources: Option<Arc<Resources>>,
 }
 
 impl ToolUse {
@@ -66,6 +69,7 @@ impl ToolUse {
             retries: manifest.retries,
             backoff: manifest.backoff,
             disconnect_grace: None,
+            resources: None,
         }
     }
 }
@@ -215,6 +219,15 @@ impl Shape {
         self.kind(node).requires.as_ref()
     }
 
+    /// What each attempt of a node takes from its forager's capacity, if anything.
+    #[doc(hidden)]
+    pub fn request(&self, node: NodeNo) -> Option<Resources> {
+        let kind = self.kind(node);
+        let default = self.tools.get(*kind.tool.as_ref().ok()? as usize)?.resources.as_deref();
+        let own = kind.resources.as_deref().or(default)?;
+        Some(own.or(default.unwrap_or(own))).filter(|request| !request.is_empty())
+    }
+
     /// The submitted nodes that require labels. O(nodes) if there are any, else O(kinds).
     pub(crate) fn requirements(&self) -> impl Iterator<Item = (NodeNo, Arc<Labels>)> {
         let nodes = if self.root.kinds.iter().any(|kind| kind.requires.is_some()) { self.root.len() } else { 0 };
@@ -267,6 +280,12 @@ impl Shape {
     /// Sets the disconnect graces of the graph's tools.
     pub(crate) fn set_graces(&mut self, graces: &BTreeMap<ToolNo, Span>) {
         self.tools.iter_mut().for_each(|used| used.disconnect_grace = graces.get(&used.tool).copied());
+    }
+
+    /// Sets the default request of one of the graph's tools.
+    pub(crate) fn set_default_request(&mut self, tool: ToolNo, resources: Arc<Resources>) -> Option<()> {
+        self.tools.iter_mut().find(|used| used.tool == tool)?.resources = Some(resources);
+        Some(())
     }
 
     /// The timeout of a node's attempts.

@@ -2,9 +2,10 @@
 
 use std::sync::Arc;
 
-use antfarm_model::{Manifest, Name, Span, ToolLimits};
+use antfarm_model::{Manifest, Name, Resources, Span, ToolLimits};
 use serde::{Deserialize, Serialize};
 
+use super::UsageTotals;
 use super::limiter::Limiter;
 
 /// Everything that an operator declares about a tool.
@@ -17,11 +18,13 @@ pub struct Tool {
     pub disconnect_grace: Option<Span>,
     /// The tool's limits. Changes apply at once, also to running graphs.
     pub limits: ToolLimits,
+    /// The default request of its nodes. Changes apply only to graphs that are submitted later.
+    pub resources: Resources,
 }
 
 impl From<Manifest> for Tool {
     fn from(manifest: Manifest) -> Self {
-        Self { manifest, disconnect_grace: None, limits: ToolLimits::default() }
+        Self { manifest, disconnect_grace: None, limits: ToolLimits::default(), resources: Resources::default() }
     }
 }
 
@@ -32,6 +35,8 @@ pub(crate) struct ToolRecord {
     /// The tool's manifest; `None` if the tool is not declared.
     pub(crate) manifest: Option<Arc<Manifest>>,
     pub(crate) disconnect_grace: Option<Span>,
+    pub(crate) resources: Option<Arc<Resources>>,
+    pub(crate) usage: UsageTotals,
     /// The tool's limits and their current use; `None` without limits.
     pub(crate) limiter: Option<Arc<Limiter>>,
     /// The number of graphs that use the tool and have not been removed.
@@ -40,7 +45,15 @@ pub(crate) struct ToolRecord {
 
 impl ToolRecord {
     pub(crate) fn new(name: Name, manifest: Option<Arc<Manifest>>) -> Self {
-        Self { name, manifest, disconnect_grace: None, limiter: None, users: 0 }
+        Self {
+            name,
+            manifest,
+            disconnect_grace: None,
+            resources: None,
+            usage: UsageTotals::default(),
+            limiter: None,
+            users: 0,
+        }
     }
 
     pub(crate) fn limits(&self) -> ToolLimits {

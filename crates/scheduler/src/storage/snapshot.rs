@@ -7,6 +7,7 @@ mod excerpt;
 mod files;
 mod flow;
 mod graph;
+mod resources;
 #[cfg(test)]
 mod tests;
 
@@ -33,6 +34,7 @@ use files::count_bundle_users;
 pub(crate) use flow::{FlowRecord, StoredChild};
 use graph::{GraphBody, graph_records};
 pub(crate) use graph::{GraphHead, WorkflowRecord};
+pub(crate) use resources::ResourceRecord;
 
 /// A copy-on-write copy of the state, which later entries do not change.
 #[derive(Debug, Clone)]
@@ -111,6 +113,7 @@ pub(crate) enum Record {
     Access(AccessRecord),
     Requests(RequestsRecord),
     Files(FilesRecord),
+    Resources(ResourceRecord),
     Limiter(ToolNo, Arc<Limiter>),
     /// Extra data of the current graph. These records precede its `GraphEnd`.
     Workflow(WorkflowRecord),
@@ -210,6 +213,7 @@ fn leading_records(core: &Core) -> Records<'_> {
         Box::new(LeaseRecord::all(core).map(Record::Lease)),
         Box::new(AccessRecord::all(core).map(Record::Access)),
         Box::new(FilesRecord::leading(core).map(Record::Files)),
+        Box::new(ResourceRecord::all(core).map(Record::Resources)),
     ])
 }
 
@@ -231,7 +235,7 @@ impl State {
             }
             complete = matches!(record, Record::End);
             count = number;
-            if matches!(record, Record::Lease(_) | Record::Access(_)) {
+            if matches!(record, Record::Lease(_) | Record::Access(_) | Record::Resources(_)) {
                 additions.push((number, record)); // deferred: these records precede the graphs that they extend
             } else {
                 take(&mut core, &mut partial, record).ok_or(LoadError::OutOfPlace { number })?;
@@ -287,6 +291,7 @@ fn take(core: &mut Core, partial: &mut Option<(GraphHead, GraphBody)>, record: R
         Record::Access(record) => record.load(core)?,
         Record::Requests(record) => core.requests.load(record),
         Record::Files(record) => record.load(core)?,
+        Record::Resources(record) => record.load(core)?,
         Record::Restore(restore) => core.restore = Some(restore),
         Record::ClusterUid(uid) => core.cluster_uid = Some(uid),
         Record::Drill(drill) => core.drill = Some(drill),

@@ -35,7 +35,7 @@ fn a_tool_definition_is_stored_in_the_oldest_format_that_can_express_it() {
         (limited(Some(grace)), Some(grace), limits),
     ];
     for (released, disconnect_grace, limits) in cases {
-        assert_stored_alike(&released, &Command::define_tool(Tool { manifest: manifest(), disconnect_grace, limits }));
+        assert_stored_alike(&released, &Command::define_tool(Tool { disconnect_grace, limits, ..manifest().into() }));
         let mut cluster = Cluster::new();
         cluster.apply(vec![Command::RaiseFeatureLevel { level: FeatureLevel::V2 }, released]);
         assert_eq!((cluster.state.tool_grace("t"), cluster.state.tool_limits("t")), (disconnect_grace, limits));

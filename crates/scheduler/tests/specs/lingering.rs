@@ -54,7 +54,7 @@ fn limited(level: FeatureLevel) -> Cluster {
     cluster.raise(level);
     cluster.limit("pay", concurrency(1));
     let manifest = manifest("call", CostClass::Cpu, EffectClass::Guarded);
-    let call = Tool { manifest, disconnect_grace: Some(GRACE), limits: concurrency(1) };
+    let call = Tool { disconnect_grace: Some(GRACE), limits: concurrency(1), ..manifest.into() };
     cluster.apply_one(Command::define_tool(call)).expect("the level is high enough");
     cluster.worker_at_level_3("f");
     cluster

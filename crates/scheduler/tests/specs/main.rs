@@ -51,6 +51,7 @@ mod references;
 mod registration;
 mod released_histories;
 mod requests;
+mod resources;
 mod restores;
 mod retries;
 mod round_robin;

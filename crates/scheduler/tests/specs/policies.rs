@@ -22,7 +22,7 @@ pub(crate) fn per_second(count: u32, burst: u32) -> ToolLimits {
 
 pub(crate) fn put(tool: &str, limits: ToolLimits) -> Command {
     let effects = if tool == "pay" { EffectClass::Irrevocable } else { EffectClass::Guarded };
-    Command::define_tool(Tool { manifest: manifest(tool, CostClass::Cpu, effects), disconnect_grace: None, limits })
+    Command::define_tool(Tool { limits, ..manifest(tool, CostClass::Cpu, effects).into() })
 }
 
 impl Cluster {

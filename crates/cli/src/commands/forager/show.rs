@@ -8,13 +8,13 @@ use clap::Args;
 use crate::commands::token::time_and_author;
 use crate::console::Console;
 use crate::exit::Exit;
-use crate::output::words;
+use crate::output::{resources, words};
 use crate::table::{self, Table};
 
 /// Show a forager and its assigned attempts
 ///
-/// Includes its slots, in total and by cost class, its tools, its labels, and the time since the leader's last
-/// contact with it.
+/// Includes its slots, its resources and how it enforces them, its tools, its labels, and the time since the leader's
+/// last contact with it.
 #[derive(Debug, Args)]
 #[command(after_long_help = include_str!("../../help/forager-show.txt"))]
 pub(super) struct Show {
@@ -58,6 +58,16 @@ fn summary(status: &ForagerStatus, revoked: Option<&RevokedForager>) -> String {
     rows.extend(
         (forager.prefetch > 0).then(|| ("prefetch", format!("{} attempts beyond its slots", forager.prefetch))),
     );
+    if let Some(resources) = &status.resources {
+        let meaning = match resources.enforcement.as_str() {
+            "cgroup" => " (the kernel limits memory and CPU time)",
+            "watch" => " (the keeper kills a program at its memory limit; CPU time is not limited)",
+            _ => "",
+        };
+        rows.push(("allocated", resources::allocation(resources)));
+        rows.push(("enforcement", format!("{}{meaning}", resources.enforcement)));
+        rows.extend(resources.reserved_for.clone().map(|node| ("reserved for", node)));
+    }
     rows.extend(status.version.clone().map(|version| ("version", version)));
     rows.extend(words::labels(labels).map(|labels| ("labels", labels)));
     rows.extend(

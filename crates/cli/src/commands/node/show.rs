@@ -1,7 +1,10 @@
 //! `antfarm node show`: a node's details and attempts.
 
 use antfarm_client::Client;
-use antfarm_client::views::{AnswerView, AttemptPage, AttemptView, NodeDetails, NodeFlow, NodeReport, OlderView};
+use antfarm_client::views::{
+    AnswerView, AttemptPage, AttemptUsage, AttemptView, NodeDetails, NodeFlow, NodeReport, OlderView,
+};
+use antfarm_model::Resources;
 use clap::Args;
 use serde::Serialize;
 
@@ -9,8 +12,8 @@ use super::NodePath;
 use crate::console::Console;
 use crate::escape;
 use crate::exit::Exit;
-use crate::output::hints;
 use crate::output::words::{self, or_dash};
+use crate::output::{hints, resources};
 use crate::table::{self, Table, shortened};
 
 /// The maximum number of characters of a node's arguments or result in text output.
@@ -46,7 +49,7 @@ impl Show {
             Some(_) => AttemptPage { attempts: Vec::new(), older: Vec::new() },
         };
         let document = Document { node: &view, attempt_list: &page.attempts, older_attempts: &page.older };
-        console.result(&document, || format!("{}{}", summary(&view), listing(&page)))?;
+        console.result(&document, || format!("{}{}", summary(&view), listing(&page, &view.resources.attempts)))?;
         // The archive keeps no files.
         if view.stored.outputs.is_some()
             && !console.json()
@@ -67,7 +70,7 @@ impl Show {
     }
 }
 
-fn summary(NodeReport { details, stored, flow }: &NodeReport) -> String {
+fn summary(NodeReport { details, stored, flow, resources }: &NodeReport) -> String {
     let NodeDetails { node, requirements } = details;
     let state = match &node.instances {
         Some(counts) => format!("{}; {} of {} instances succeeded", node.state, counts.succeeded, counts.total),
@@ -81,6 +84,8 @@ fn summary(NodeReport { details, stored, flow }: &NodeReport) -> String {
         rows.push(("tool", format!("{} ({}, {})", node.tool, node.class, node.effects)));
         rows.push(("limits", format!("{} per attempt, {} retries", node.timeout, node.retries)));
     }
+    rows.extend(resources.request.as_ref().map(|request| ("resources", Resources::from(request).to_string())));
+    rows.extend(resources.used.iter().flat_map(resources::usage_rows));
     rows.extend(flow_rows(flow));
     let mut optional = |name, value: Option<String>| rows.extend(value.map(|value| (name, value)));
     optional("reason", node.reason.clone());
@@ -123,24 +128,32 @@ fn answer(AnswerView { approved, by, token, why, at }: &AnswerView) -> String {
     format!("{verb} at {at}{token} by {}{colon}{why}", escape::line(by))
 }
 
-fn listing(page: &AttemptPage) -> String {
+fn listing(page: &AttemptPage, usages: &[AttemptUsage]) -> String {
     if page.attempts.is_empty() {
         return String::new();
     }
-    let mut table = Table::new(&["fence", "epoch", "forager", "state", "started", "closed", "message"]);
+    let measured: &[&str] = if usages.is_empty() { &[] } else { &["cpu", "memory"] };
+    let mut table =
+        Table::new(&[&["fence", "epoch", "forager", "state", "started", "closed"], measured, &["message"]].concat());
     for attempt in &page.attempts {
-        table.row([
+        let cells = [
             attempt.fence.to_string(),
             attempt.epoch.to_string(),
             attempt.forager.clone(),
             ending(&attempt.state, attempt.manner.as_ref()),
             or_dash(attempt.started_at.as_ref()),
             or_dash(attempt.closed_at.as_ref()),
-            shortened(
-                attempt.message.as_deref().unwrap_or(if attempt.state == "returned" { "never started" } else { "" }),
-                100,
-            ),
-        ]);
+        ];
+        let usage = usages.iter().find(|usage| usage.fence == attempt.fence);
+        let used = [usage.map(|it| resources::seconds(it.cpu_ms)), usage.map(|it| words::bytes(it.peak_memory_bytes))];
+        let message =
+            attempt.message.as_deref().unwrap_or(if attempt.state == "returned" { "never started" } else { "" });
+        table.row(
+            cells
+                .into_iter()
+                .chain(used.into_iter().take(measured.len()).map(or_dash))
+                .chain([shortened(message, 100)]),
+        );
     }
     let older =
         page.older.iter().map(|older| format!("{} {}", older.count, ending(&older.state, older.manner.as_ref())));
@@ -202,6 +215,6 @@ mod tests {
                17      3  f        lost   t1       t2
             ada decided retry about the attempt with fencing token 17 at t3: nothing was paid
         "#]]
-        .assert_eq(&listing(&AttemptPage { attempts: vec![lost], older: vec![older] }));
+        .assert_eq(&listing(&AttemptPage { attempts: vec![lost], older: vec![older] }, &[]));
     }
 }

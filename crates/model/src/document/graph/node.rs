@@ -9,7 +9,7 @@ use super::declared::{Declarations, Declared, Size};
 use super::inputs::Producers;
 use super::reference::Resolver;
 use super::run::Run;
-use super::{Defaults, files, requires, retries, timeout};
+use super::{Defaults, files, requires, resources, retries, timeout};
 use super::{options, sub_graph};
 use crate::document::Tree;
 use crate::document::Value;
@@ -18,12 +18,12 @@ use crate::document::fields::Fields;
 use crate::document::path::Path;
 use crate::document::place::{Place, parsed};
 use crate::{
-    Action, Args, Dependency, Labels, Limits, Manifest, Name, NodeDefinition, NodeFiles, NodeOptions, Reference,
-    SHELL_TOOL, Variable, When,
+    Action, Args, Dependency, InvalidResource, Labels, Limits, Manifest, Name, NodeDefinition, NodeFiles, NodeOptions,
+    Reference, SHELL_TOOL, Variable, When,
 };
 
 /// The fields of a node in the list form of `nodes`. In the map form, the key replaces `id`.
-const FIELDS: [&str; 24] = [
+const FIELDS: [&str; 25] = [
     "id",
     "tool",
     "args",
@@ -48,6 +48,7 @@ const FIELDS: [&str; 24] = [
     "optional",
     "backoff",
     "description",
+    "resources",
 ];
 
 /// The values of `when`. `None` is `none_failed`.
@@ -222,6 +223,13 @@ impl<'c, 't, 'p> Compiler<'c, 't, 'p> {
             options.action = graph.map(Action::Graph);
         } else if options.action.is_none() {
             options.backoff = options.backoff.or(self.defaults.backoff);
+            options.resources =
+                resources::with_defaults(options.resources.as_deref(), self.defaults.resources.as_ref()).map(Arc::new);
+            if options.resources.as_ref().is_some_and(|request| !request.is_valid()) {
+                place.report(self.errors, || {
+                    format!("resources and defaults together: {}", InvalidResource::TooManyNames)
+                });
+            }
         }
         options
     }

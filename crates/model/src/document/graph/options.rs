@@ -1,4 +1,4 @@
-//! Reads a node's `if`, `approval`, `optional`, `backoff` and `description`.
+//! Reads a node's `if`, `approval`, `optional`, `backoff`, `resources` and `description`.
 
 use std::sync::Arc;
 
@@ -28,15 +28,27 @@ pub(super) fn read(fields: &Fields<'_, '_>, resolver: Resolver<'_, '_, '_>, erro
         none_failed: false,
         condition: fields.optional("if", errors, |place, errors| condition(place, resolver, errors)),
         action: fields.optional("approval", errors, approval).map(Action::Approval),
+        resources: fields.optional("resources", errors, super::resources::read).map(Arc::new),
     }
 }
 
 /// Reports the fields that need a program, in a node whose `action` is `approval` or `graph`.
 pub(super) fn refuse_program_fields(fields: &Fields<'_, '_>, action: &str, errors: &mut Errors) {
     let other = if action == "graph" { "approval" } else { "inputs" };
-    for field in
-        ["tool", "run", "shell", "output", "outputs", "timeout", "retries", "backoff", "pin", "requires", other]
-    {
+    for field in [
+        "tool",
+        "run",
+        "shell",
+        "output",
+        "outputs",
+        "timeout",
+        "retries",
+        "backoff",
+        "pin",
+        "requires",
+        "resources",
+        other,
+    ] {
         let advice = match (action, field) {
             (_, "timeout") => "; use deadline",
             ("graph", "outputs") => "; it has the outputs of the node that the sub-graph's result names",

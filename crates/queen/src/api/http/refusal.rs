@@ -61,6 +61,7 @@ impl From<Refusal> for Problem {
             | Refusal::PinnedElsewhere
             | Refusal::LabelsNotMet
             | Refusal::NoStoreThere
+            | Refusal::NoResources
             | Refusal::NotAnApproval
             | Refusal::AlreadyAnswered { .. }
             | Refusal::ApprovalClosed

@@ -5,8 +5,8 @@ pub(crate) mod session;
 use antfarm_api::ForagerState;
 use antfarm_api::requests::{NoQuery, Page};
 use antfarm_api::views::{
-    BackoffView, ByClass, ForagerDetails, ForagerStatus, ForagerStatusPage, ForagerView, HeldView, QuarantineView,
-    RevokedForager, RevokedForagerList, ToolQuarantineView,
+    BackoffView, ByClass, ForagerDetails, ForagerResources, ForagerStatus, ForagerStatusPage, ForagerView, HeldView,
+    QuarantineView, RevokedForager, RevokedForagerList, ToolQuarantineView,
 };
 use antfarm_model::{Elapsed, ForagerNo, Name};
 use antfarm_scheduler::{AccessCommand, Command, Forager, Liveness, Now, Penalties, Stamp, State};
@@ -122,7 +122,14 @@ fn find<'a>(state: &'a State, name: &str) -> Result<&'a Forager, Problem> {
 fn status(state: &State, forager: &Forager, liveness: Option<&(Liveness, Now)>, versions: &Versions) -> ForagerStatus {
     let details =
         ForagerDetails { forager: view(state, forager, liveness), labels: label_map(state.forager_labels(forager.no)) };
-    ForagerStatus::new(details, versions.get(&(forager.name.clone(), forager.process)).cloned())
+    let mut status = ForagerStatus::new(details, versions.get(&(forager.name.clone(), forager.process)).cloned());
+    status.resources = state.forager_capacity(forager.no).map(|capacity| ForagerResources {
+        capacity: (&capacity.resources).into(),
+        allocated: (&state.allocated(forager.no)).into(),
+        enforcement: capacity.enforcement.as_str().to_owned(),
+        reserved_for: state.reserved_for(forager.no),
+    });
+    status
 }
 
 pub(crate) fn shown_state(state: &State, forager: &Forager) -> ForagerState {

@@ -4,6 +4,7 @@ pub(crate) mod approvers;
 pub(crate) mod cancel;
 pub(crate) mod durations;
 mod flow;
+pub(crate) mod requests;
 pub(crate) mod resubmit;
 pub(crate) mod resume;
 pub(crate) mod retry;

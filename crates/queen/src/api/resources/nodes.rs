@@ -10,6 +10,7 @@ mod manner;
 pub(crate) mod pending;
 pub(crate) mod results;
 mod transfers;
+mod usage;
 pub(crate) mod wording;
 
 use antfarm_api::InstanceState;

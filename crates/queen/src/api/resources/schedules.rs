@@ -23,6 +23,7 @@ use crate::api::http::extract::{Params, page_limit, state_filter};
 use crate::api::http::problem::{Kind, Problem};
 use crate::api::resources::bundles::query_digest;
 use crate::api::resources::graphs::approvers::Approvers;
+use crate::api::resources::graphs::requests::Requests;
 use crate::api::resources::graphs::submit::{unknown_tools_in_graph, unknown_tools_in_tree};
 use crate::api::resources::store::requirements::first_producer;
 use crate::capacity::watermarks::Demand;
@@ -68,7 +69,7 @@ pub(crate) async fn put(
     let may_expand = document::may_expand(&body);
     let read = move || read(&body, &options, &limits, &tools, now);
     let read = if may_expand { api.run_with_parse_permit(read).await? } else { api.shared.env.blocking(read).await };
-    let Checked { schedule, mut warnings, run_node, producer, level_3_feature, approvers } =
+    let Checked { schedule, mut warnings, run_node, producer, level_3_feature, requests, approvers } =
         read.map_err(Problem::invalid)?;
     if let Some(feature) = level_3_feature {
         api.require_level(FeatureLevel::V3, &feature).await?;
@@ -76,6 +77,7 @@ pub(crate) async fn put(
     let about_timing = antfarm_calendar::warnings(&schedule.timing, &schedule.timezone, now);
     warnings.extend(run_node.and_then(|node| api.shell_warning(&node)));
     warnings.extend(api.approver_warnings(&approvers));
+    warnings.extend(api.shared.replica.read(|state| requests.warnings(state)));
 
     let is_same = |old: &ScheduleRecord| **old.definition() == schedule && old.bundle() == bundle;
     let is_stored = api.shared.replica.read(|state| state.schedule(&id).is_some_and(is_same));
@@ -150,6 +152,7 @@ struct Checked {
     schedule: Schedule,
     /// Warnings about the schedule's graph, with paths relative to the graph.
     warnings: Vec<Fault>,
+    requests: Requests,
     /// The first node with a shell command (`run`).
     run_node: Option<Name>,
     /// The first node with `outputs`.
@@ -206,6 +209,7 @@ fn read(
         run_node,
         producer: first_producer(&graph),
         level_3_feature,
+        requests: Requests::of(&graph),
         approvers: Approvers::of(&graph),
     })
 }

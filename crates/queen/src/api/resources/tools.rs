@@ -3,7 +3,7 @@
 use antfarm_api::requests::{NoQuery, Page};
 use antfarm_api::views::{ToolDefinition, ToolDefinitionPage};
 use antfarm_model::document::{ManifestDocument, disconnect_grace, tool_limits};
-use antfarm_model::{Fault, Manifest, SHELL_TOOL};
+use antfarm_model::{Fault, Manifest, Resources, SHELL_TOOL};
 use antfarm_scheduler::{Command, State, Tool};
 use axum::Json;
 use axum::extract::Path;
@@ -15,6 +15,7 @@ use super::nodes::path_name;
 use crate::api::Api;
 use crate::api::http::extract::{Params, json, page_limit};
 use crate::api::http::problem::Problem;
+use crate::convert;
 
 /// Lists manifests by name. The `after` cursor is a tool name.
 pub(crate) async fn list(
@@ -60,7 +61,8 @@ pub(crate) async fn put(
     body: Bytes,
 ) -> Result<Json<ToolDefinition>, Problem> {
     let tool = tool(&name, json(&body)?)?;
-    let answer = ToolDefinition::new(&tool.manifest, tool.disconnect_grace).with_limits(tool.limits);
+    let mut answer = ToolDefinition::new(&tool.manifest, tool.disconnect_grace).with_limits(tool.limits);
+    answer.resources = tool.resources.clone();
     api.propose(Command::define_tool(tool)).await?;
     Ok(Json(answer))
 }
@@ -82,21 +84,31 @@ fn definition(state: &State, manifest: &Manifest, headers: &HeaderMap) -> ToolDe
     let name = manifest.name.as_str();
     let mut definition = ToolDefinition::new(manifest, state.tool_grace(name)).with_limits(state.tool_limits(name));
     definition.open_attempts = state.tool_usage(name).map(|usage| usage.open);
+    definition.resources = state.tool_resources(name).cloned().unwrap_or_default();
+    definition.usage = state.usage_of_tool(name).map(convert::usage_summary);
     definition
 }
 
-/// Parses a tool definition from a request body. `open_attempts` is ignored, so that a response can be edited and sent
-/// back.
+/// Parses a tool definition from a request body. `open_attempts` and `usage` are ignored, so that a response can be
+/// edited and sent back.
 pub(crate) fn tool(name: &str, mut body: Map<String, Value>) -> Result<Tool, Problem> {
     body.remove("open_attempts");
+    body.remove("usage");
     let mut take = |key| body.remove(key).filter(|value| !value.is_null());
     let [grace, rate] = ["disconnect_grace", "rate"]
         .map(|key| take(key).map(|value| value.as_str().map_or_else(|| value.to_string(), str::to_owned)));
     let [max_concurrent, burst] = ["max_concurrent", "burst"].map(|key| take(key).map(|value| value.to_string()));
+    let resources = take("resources")
+        .map(serde_json::from_value::<Resources>)
+        .transpose()
+        .map_err(|error| {
+            Problem::invalid(vec![Fault { path: "resources".into(), position: None, message: error.to_string() }])
+        })?
+        .unwrap_or_default();
     let manifest = manifest(name, body)?;
     let grace = disconnect_grace(grace.as_deref(), manifest.effects);
     match (grace, tool_limits(max_concurrent.as_deref(), rate.as_deref(), burst.as_deref())) {
-        (Ok(disconnect_grace), Ok(limits)) => Ok(Tool { manifest, disconnect_grace, limits }),
+        (Ok(disconnect_grace), Ok(limits)) => Ok(Tool { manifest, disconnect_grace, limits, resources }),
         (grace, limits) => {
             Err(Problem::invalid(grace.err().into_iter().chain(limits.err().unwrap_or_default()).collect()))
         }

@@ -3,6 +3,8 @@
 //! A graph can have a bucket for every node. `apply` never reads the queues, so replicas need not agree on a move's
 //! progress.
 
+use std::collections::btree_map::Entry;
+
 use antfarm_model::GraphNo;
 
 use super::{Bucket, BucketKey, FIRST_KEY, ReadyQueues};
@@ -93,7 +95,8 @@ impl ReadyQueues {
         self.of_graph.remove(&place);
         self.changed.push(graph);
         let (class, subqueue, deadline) = &place.1;
-        let bucket = self.classes[*class].change(subqueue).remove(&(*deadline, graph))?;
+        let Entry::Occupied(bucket) = self.classes[*class].bucket(subqueue, (*deadline, graph)) else { return None };
+        let bucket = bucket.remove();
         self.counts[*class] -= bucket.size;
         Some((place.1, bucket))
     }

@@ -53,6 +53,11 @@ impl Outline {
         (tool, kind.pin.clone(), kind.requires.clone(), self.0.file_support_of(kind), kind.deadline)
     }
 
+    /// Whether a node may have a request, given which tools have a default one. O(kinds).
+    pub(crate) fn has_requests(&self, has_default: impl Fn(&Name) -> bool) -> bool {
+        self.0.root.kinds.iter().any(|kind| kind.resources.is_some()) || self.0.tool_names.iter().any(has_default)
+    }
+
     /// Completes the shape. `tool` looks up each tool's settings by name. O(tools).
     ///
     /// # Errors

@@ -5,6 +5,7 @@ pub(super) mod files;
 pub(super) mod flow;
 pub(super) mod instance;
 mod request;
+mod resources;
 mod restore;
 
 use std::sync::Arc;
@@ -23,7 +24,12 @@ use crate::storage::snapshot::{Record, SchedulesRecord, WorkflowRecord};
 /// A pattern that matches the commands added after version 2. List a new command here, and add its stored form below.
 macro_rules! commands_after_v2 {
     () => {
-        Command::Request(_) | Command::Restore(_) | Command::DefineTool(_) | Command::Files(_) | Command::Flow(_)
+        Command::Request(_)
+            | Command::Restore(_)
+            | Command::DefineTool(_)
+            | Command::Files(_)
+            | Command::Flow(_)
+            | Command::Resources(_)
     };
 }
 pub(super) use commands_after_v2;
@@ -58,6 +64,8 @@ enum CommandV3 {
         results: Vec<drill::DrillResultV3>,
     },
     Flow(Box<flow::FlowCommandV3>),
+    DefineTool(Box<resources::ToolV3>),
+    Resources(Box<resources::ResourceCommandV3>),
 }
 
 impl Frozen<Command> for CommandV3 {
@@ -91,6 +99,8 @@ impl Frozen<Command> for CommandV3 {
                 Self::ReportDrill { id: id.0, outcome: Frozen::freeze(outcome), results: Frozen::freeze(results) }
             }
             Command::Flow(command) => Self::Flow(Frozen::freeze(command)),
+            Command::DefineTool(tool) => Self::DefineTool(Frozen::freeze(tool)),
+            Command::Resources(command) => Self::Resources(Frozen::freeze(command)),
             older => Self::V2(CommandV2::freeze(older)),
         }
     }
@@ -98,6 +108,8 @@ impl Frozen<Command> for CommandV3 {
     fn thaw(self) -> Command {
         match self {
             Self::V2(older) => older.thaw(),
+            Self::DefineTool(tool) => Command::DefineTool(tool.thaw()),
+            Self::Resources(command) => Command::Resources(command.thaw()),
             Self::Flow(command) => Command::Flow(command.thaw()),
             Self::ReportDrill { id, outcome, results } => {
                 Command::Drill(DrillCommand::Report { id: id.thaw(), outcome: outcome.thaw(), results: results.thaw() })
@@ -138,6 +150,7 @@ pub(super) enum RecordV3 {
     DrillHistory(Box<drill::DrillHistoryV3>),
     Flow(flow::FlowRecordV3),
     Gates(Vec<flow::GateV3>),
+    Resources(resources::ResourceRecordV3),
 }
 
 impl Frozen<Record> for RecordV3 {
@@ -162,6 +175,7 @@ impl Frozen<Record> for RecordV3 {
             Record::DrillHistory(history) => Self::DrillHistory(Frozen::freeze(history)),
             Record::Workflow(WorkflowRecord::Flow(record)) => Self::Flow(Frozen::freeze(record)),
             Record::Workflow(WorkflowRecord::Gates(gates)) => Self::Gates(Frozen::freeze(gates)),
+            Record::Resources(record) => Self::Resources(Frozen::freeze(record)),
             older => unreachable!("{older:?} is not a record of format version 3"),
         }
     }
@@ -174,6 +188,7 @@ impl Frozen<Record> for RecordV3 {
             Self::DrillHistory(history) => Record::DrillHistory(history.thaw()),
             Self::Flow(record) => Record::Workflow(WorkflowRecord::Flow(record.thaw())),
             Self::Gates(gates) => Record::Workflow(WorkflowRecord::Gates(gates.thaw())),
+            Self::Resources(record) => Record::Resources(record.thaw()),
             Self::ItemKeys => Record::Workflow(WorkflowRecord::ItemKeys),
             Self::Files(record) => Record::Files(record.thaw()),
             Self::GraphBundle(digest) => Record::Workflow(WorkflowRecord::Bundle(digest.thaw())),

@@ -123,10 +123,10 @@ impl SchedulesRecord {
     }
 }
 
-fn graph_mut(core: &mut Core, graph: GraphNo) -> Option<&mut GraphRecord> {
+pub(super) fn graph_mut(core: &mut Core, graph: GraphNo) -> Option<&mut GraphRecord> {
     core.graphs.get_mut(&graph).map(Arc::make_mut)
 }
 
-fn forager_mut(core: &mut Core, forager: ForagerNo) -> Option<&mut ForagerRecord> {
+pub(super) fn forager_mut(core: &mut Core, forager: ForagerNo) -> Option<&mut ForagerRecord> {
     core.foragers.get_mut(&forager).map(Arc::make_mut)
 }

@@ -238,7 +238,12 @@ impl GraphSnapshot {
         let details = NodeDetails { node: self.detailed_node_view(node_ref), requirements: Requirements { requires } };
         let mut flow = self.node_flow(node_ref);
         flow.condition = self.condition_with_values(node_ref);
-        NodeReport { details, stored: StoredFiles { outputs: self.outputs(node_ref) }, flow }
+        NodeReport {
+            details,
+            stored: StoredFiles { outputs: self.outputs(node_ref) },
+            flow,
+            resources: self.node_resources(node_ref),
+        }
     }
 
     /// The indexes of the instances that `node_ref` selects.

@@ -14,6 +14,7 @@ use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
 
 use super::approvers::Approvers;
+use super::requests::Requests;
 use super::resubmit::was_removed;
 use super::upload::{acquire_permit, part_bytes};
 use crate::api::http::extract::Params;
@@ -53,7 +54,7 @@ pub(crate) async fn submit(
     };
     let is_small = body.len() <= MAX_INLINE_BYTES && !document::may_expand(&body);
     let read = if is_small { read() } else { api.run_with_parse_permit(read).await? };
-    let ParsedGraph { id, bytes, demand, mut warnings, run_node, producer, requirements, approvers } =
+    let ParsedGraph { id, bytes, demand, mut warnings, run_node, producer, requirements, requests, approvers } =
         read.map_err(Problem::invalid)?;
     if has_bundle || producer.is_some() {
         api.require_files_level().await?;
@@ -65,6 +66,7 @@ pub(crate) async fn submit(
     warnings.extend(run_node.and_then(|node| api.shell_warning(&node)));
     warnings.extend(requirements.iter().filter_map(|(labels, path)| api.label_warning(path, labels)));
     warnings.extend(api.approver_warnings(&approvers));
+    warnings.extend(api.shared.replica.read(|state| requests.warnings(state)));
     drop(body);
     let commit = api.commit_graph(&id, bytes, demand, part_bytes(&limits));
     let new = if planted(Bug::AckBeforeCommit) {
@@ -180,6 +182,7 @@ pub(crate) struct ParsedGraph {
     producer: Option<Name>,
     /// Each distinct set of required labels, with the path of the first node that requires it.
     requirements: BTreeMap<Arc<Labels>, String>,
+    requests: Requests,
     approvers: Approvers,
 }
 
@@ -208,6 +211,7 @@ pub(crate) fn read(
                 run_node,
                 producer: first_producer(&graph),
                 requirements: requirements(&graph),
+                requests: Requests::of(&graph),
                 approvers: Approvers::of(&graph),
             })
         }

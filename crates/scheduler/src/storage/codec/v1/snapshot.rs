@@ -44,7 +44,7 @@ frozen! {
         | Record::Backlog(_) | Record::Access(_) | Record::Schedules(_) | Record::Limiter(..)
         | Record::Restore(_) | Record::Workflow(_)
         | Record::ClusterUid(_) | Record::RemovedGraph { .. } | Record::Drill(_)
-        | Record::Requests(_) | Record::Files(_) | Record::DrillHistory(_)
+        | Record::Requests(_) | Record::Files(_) | Record::DrillHistory(_) | Record::Resources(_)
 }
 
 frozen! { struct PositionV1 for Position { index: u64, term: u64 } }
@@ -74,7 +74,8 @@ frozen! {
 /// Stores only the fields that version 1 has. Separate records store the others.
 impl Frozen<ForagerRecord> for ForagerV1 {
     fn fits(record: &ForagerRecord) -> bool {
-        let ForagerRecord { forager, protocol: _, labels: _, prefetch_tools: _, absence: _, files: _ } = record;
+        let ForagerRecord { forager, protocol: _, labels: _, prefetch_tools: _, absence: _, files: _, capacity: _ } =
+            record;
         Self::fits(forager)
     }
 
@@ -153,12 +154,12 @@ frozen! {
         retries: u32,
         backoff: BackoffV1,
     }
-    apart disconnect_grace;
+    apart disconnect_grace, resources;
 }
 
 frozen! { struct NodeProgressV1 for NodeProgress { unresolved: u32, unsettled: u32, skipped: bool } }
 frozen! { struct InstanceV1 for Instance { state: InstanceStateV1, history: Option<Box<HistoryV1>> } except masked, stage }
-frozen! { struct HistoryV1 for History { attempts: AttemptHistoryV1 } except outputs }
+frozen! { struct HistoryV1 for History { attempts: AttemptHistoryV1 } except extras }
 
 frozen! {
     enum InstanceStateV1 for InstanceState {

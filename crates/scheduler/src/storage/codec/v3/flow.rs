@@ -40,6 +40,7 @@ frozen! {
         none_failed: bool,
         condition: Option<NodeConditionV3>,
         action: Option<ActionV3>,
+        resources: Option<Box<super::resources::ResourcesV3>>,
     }
 }
 

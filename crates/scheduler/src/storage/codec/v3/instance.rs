@@ -3,7 +3,8 @@
 use std::sync::Arc;
 
 use super::files::OutputsV3;
-use crate::state::{AttemptHistory, ClosedAttempt, Ending, History, Instance, OlderAttempts};
+use super::resources::UsageV3;
+use crate::state::{AttemptHistory, ClosedAttempt, Ending, Extras, History, Instance, OlderAttempts};
 use crate::storage::codec::frozen::{Frozen, frozen, unwrapped};
 use crate::storage::codec::v1::snapshot::{AttemptTimesV1, DecidedV1, InstanceStateV1, OpenAttemptV1};
 use crate::storage::codec::v1::values::{FailureKindV1, RejectReasonV1};
@@ -16,7 +17,8 @@ frozen! {
         stage: super::flow::StageV3,
     }
 }
-frozen! { struct HistoryV3 for History { attempts: AttemptHistoryV3, outputs: Option<Box<OutputsV3>> } }
+frozen! { struct HistoryV3 for History { attempts: AttemptHistoryV3, extras: Option<Box<ExtrasV3>> } }
+frozen! { struct ExtrasV3 for Extras { outputs: Option<Box<OutputsV3>>, usages: Vec<(u64, UsageV3)> } }
 
 frozen! {
     struct AttemptHistoryV3 for AttemptHistory {

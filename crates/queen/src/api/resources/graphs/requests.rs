@@ -1,0 +1,82 @@
+//! Warns about nodes that request more than any forager has.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use antfarm_model::document::Listed;
+use antfarm_model::{Fault, GraphDefinition, Labels, Name, Resources};
+use antfarm_scheduler::{Forager, Shortage, State};
+
+/// The most combinations of tool, pin and labels that are checked.
+const MAX_GROUPS: usize = 256;
+/// The most requests of one group that are checked.
+const MAX_REQUESTS: usize = 16;
+const MAX_WARNINGS: usize = 10;
+
+/// A tool, a pin and required labels, which together select foragers.
+type Group = (Name, Option<Name>, Option<Arc<Labels>>);
+
+/// The largest `resources` in each group of a graph's nodes, with the path of a node that has them.
+#[derive(Default)]
+pub(crate) struct Requests(BTreeMap<Group, Vec<(Resources, String)>>);
+
+impl Requests {
+    pub(crate) fn of(graph: &GraphDefinition) -> Self {
+        let mut requests = Self::default();
+        let alike = graph
+            .nodes
+            .chunk_by(|a, b| (&a.tool, &a.pin, &a.requires, &a.options) == (&b.tool, &b.pin, &b.requires, &b.options));
+        for node in alike.filter_map(<[_]>::first) {
+            let own = node.options.as_ref().and_then(|options| options.resources.as_deref()).cloned();
+            requests.add((node.tool.clone(), node.pin.clone(), node.requires.clone()), own, || {
+                format!("nodes.{}", node.id)
+            });
+            let Some(sub_graph) = node.sub_graph() else { continue };
+            sub_graph.for_each_node(|inner| {
+                let Some(tool) = inner.tool() else { return };
+                let path = || format!("nodes.{}.graph.{}", node.id, inner.path(Listed::ById));
+                requests.add((tool, inner.pin(), inner.requires().map(Arc::new)), inner.resources(), path);
+            });
+        }
+        requests
+    }
+
+    fn add(&mut self, group: Group, own: Option<Resources>, path: impl FnOnce() -> String) {
+        if self.0.len() >= MAX_GROUPS && !self.0.contains_key(&group) {
+            return;
+        }
+        // A missing amount comes from the manifest, so only requests with the same keys can be compared.
+        let covers = |large: &Resources, small: &Resources| {
+            small.fits(large) && large.amounts().map(|(key, _)| key).eq(small.amounts().map(|(key, _)| key))
+        };
+        let (largest, own) = (self.0.entry(group).or_default(), own.unwrap_or_default());
+        if !largest.iter().any(|(known, _)| covers(known, &own)) {
+            largest.retain(|(known, _)| !covers(&own, known));
+            largest.extend((largest.len() < MAX_REQUESTS).then(|| (own, path())));
+        }
+    }
+
+    pub(crate) fn warnings(&self, state: &State) -> Vec<Fault> {
+        let all = self.0.iter().flat_map(|(group, largest)| largest.iter().map(move |one| (group, one)));
+        let warnings = all.filter_map(|(group, (own, path))| {
+            let request = own.or(state.tool_resources(group.0.as_str()).unwrap_or(own));
+            let selected = |forager: &&Forager| is_selected(state, forager, group);
+            if request.is_empty() || state.foragers().any(|it| state.could_hold(it.no, &request) && selected(&it)) {
+                return None;
+            }
+            let capacities = (state.foragers().filter(selected))
+                .filter_map(|it| Some((&it.name, state.forager_capacity(it.no)?.resources.clone())));
+            let message =
+                format!("no forager is large enough, so the node waits: {}", Shortage::among(request, capacities));
+            Some(Fault { path: format!("{path}.resources"), position: None, message })
+        });
+        warnings.take(MAX_WARNINGS).collect()
+    }
+}
+
+fn is_selected(state: &State, forager: &Forager, (tool, pin, requires): &Group) -> bool {
+    !forager.lost
+        && pin.as_ref().is_none_or(|pin| *pin == forager.name)
+        && state.meets(forager.no, requires.as_ref())
+        && forager.tools.iter().any(|no| state.tool_name(*no) == Some(tool))
+}

@@ -1,0 +1,189 @@
+//! Places instances that have a request.
+//!
+//! Zone maps over the foragers' spare resources and over the waiting requests keep both searches near O(log n),
+//! however many distinct sizes there are.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use antfarm_model::{CostClass, ForagerNo, GraphNo, Placement, Resources};
+
+use super::{Place, Placer};
+use crate::decide::reservations::is_assignable;
+use crate::index::{Capacity, QueuePosition, Size, Spare, SubqueueId, size_of_request};
+use crate::state::InstanceId;
+
+/// The resources that are left after the proposals in flight and this decision.
+pub(super) struct Ledger {
+    /// The unallocated resources of the foragers on which they differ from the state.
+    unallocated: BTreeMap<ForagerNo, Resources>,
+    spare: Spare,
+    /// The instances that this decision has placed on their reserved foragers.
+    served: BTreeSet<InstanceId>,
+}
+
+/// The reserved instances that fit now.
+#[derive(Default)]
+pub(in crate::decide) struct Reserved {
+    pub(in crate::decide) placed: Vec<(CostClass, ForagerNo, InstanceId)>,
+    /// Whether one waits for a slot, which prefetching would keep from it.
+    pub(in crate::decide) needs_slot: bool,
+}
+
+impl Placer<'_> {
+    /// Places up to `budget` instances on their reserved foragers, ahead of the order.
+    pub(in crate::decide) fn place_reserved(&mut self, budget: usize) -> Reserved {
+        let (state, mut reserved) = (self.state, Reserved::default());
+        let allocations = &state.index.allocations;
+        let freed = self.freed.keys().filter(|no| allocations.reserved.contains_key(no));
+        let foragers: BTreeSet<ForagerNo> = allocations.satisfied.iter().chain(freed).copied().collect();
+        for (no, reservation) in foragers.into_iter().filter_map(|no| Some((no, allocations.reserved.get(&no)?))) {
+            let (id, request) = (reservation.instance, &reservation.request);
+            let waits = reserved.placed.len() < budget && is_assignable(state, self.in_flight, self.now, id);
+            let Some(shape) = state.graph(id.graph).filter(|_| waits).map(|graph| &graph.shape) else { continue };
+            let (class, subqueue) = (shape.tool(id.node).class, SubqueueId::of(shape, id.graph, id.node));
+            if !request.fits(&self.unallocated(self.ledger(), no)) || !self.permits.allow(&subqueue) {
+                continue;
+            }
+            reserved.needs_slot |= !self.has(Capacity::Slot, class, no);
+            let usable = self.may_take(class, &subqueue, no).then_some(no);
+            if let Place::At(no) = self.choose(class, &subqueue, id, no, usable.into_iter()) {
+                self.ledger.get_mut().map(|ledger| ledger.served.insert(id));
+                self.take_request(class, &subqueue, no, request);
+                reserved.placed.push((class, no, id));
+            }
+        }
+        reserved
+    }
+
+    pub(super) fn place_request(&mut self, class: CostClass, subqueue: &SubqueueId, id: InstanceId) -> Place {
+        let Some(request) = self.state.request_of(id).filter(|_| self.permits.allow(subqueue)) else {
+            return Place::Full;
+        };
+        if self.ledger().served.contains(&id) {
+            return Place::SkipInstance;
+        }
+        let (size, fits) = (size_of_request(&request), |spare: &Resources| request.fits(spare));
+        let Some(first) = self.first_fitting(class, subqueue, ForagerNo(0), &size, &fits) else {
+            return Place::TooLarge;
+        };
+        if self.policy == Placement::LeastLoaded {
+            self.sort_by_load();
+        }
+        let (this, size, fits) = (&*self, &size, &fits);
+        let after = move |mut last: ForagerNo| {
+            std::iter::from_fn(move || {
+                last = this.first_fitting(class, subqueue, ForagerNo(last.0.saturating_add(1)), size, fits)?;
+                Some(last)
+            })
+        };
+        let in_order = [first].into_iter().chain(after(first));
+        let place = match (self.policy, self.last) {
+            (Placement::Spread, Some(last)) => {
+                self.choose(class, subqueue, id, first, after(last).chain(in_order.take_while(|no| *no <= last)))
+            }
+            (Placement::LeastLoaded, _) if subqueue.pin.is_none() => {
+                let usable =
+                    |no: &ForagerNo| fits(&self.spare(self.ledger(), *no)) && self.may_take(class, subqueue, *no);
+                self.choose(class, subqueue, id, first, self.by_load.iter().map(|(_, no)| *no).filter(usable))
+            }
+            (_, _) => self.choose(class, subqueue, id, first, in_order),
+        };
+        if let Place::At(no) = place {
+            self.take_request(class, subqueue, no, &request);
+        }
+        place
+    }
+
+    /// The first node from `from` on, in one graph or in any, for which a forager may have the resources.
+    pub(in crate::decide) fn next_fitting(
+        &self,
+        (class, subqueue, only): (CostClass, &SubqueueId, Option<GraphNo>),
+        from: QueuePosition,
+    ) -> Option<QueuePosition> {
+        self.state.index.ready.next_fitting((class, subqueue, only), from, &|size| self.may_fit(class, subqueue, size))
+    }
+
+    /// Whether a forager may have the resources for any node of a subqueue.
+    pub(super) fn may_fit_any(&self, class: CostClass, subqueue: &SubqueueId) -> bool {
+        self.state.index.ready.least(class, subqueue).is_some_and(|size| self.may_fit(class, subqueue, size))
+    }
+
+    fn may_fit(&self, class: CostClass, subqueue: &SubqueueId, size: &Size) -> bool {
+        let fits = |spare: &Resources| subqueue.size.as_ref().is_some_and(|of| of.may_fit(size, spare));
+        self.first_fitting(class, subqueue, ForagerNo(0), size, &fits).is_some()
+    }
+
+    /// The first forager from `from` on that may take work of the subqueue, and whose spare resources `fit`. Those
+    /// with less than `size` are not considered.
+    fn first_fitting(
+        &self,
+        class: CostClass,
+        subqueue: &SubqueueId,
+        from: ForagerNo,
+        size: &Size,
+        fit: &impl Fn(&Resources) -> bool,
+    ) -> Option<ForagerNo> {
+        let ledger = self.ledger();
+        let accepted = |no| self.may_take(class, subqueue, no) && fit(&self.spare(ledger, no));
+        match subqueue.pin {
+            Some(_) => self.pinned(subqueue).filter(|no| *no >= from && accepted(*no)),
+            None => ledger.spare.first(from, size, accepted),
+        }
+    }
+
+    /// Whether a forager has the tool, the labels, the file support and the wanted slot or room.
+    fn may_take(&self, class: CostClass, subqueue: &SubqueueId, no: ForagerNo) -> bool {
+        self.state.forager(no).is_some_and(|forager| forager.may_use(subqueue.tool))
+            && self.meets(no, subqueue)
+            && self.has(self.wanted, class, no)
+    }
+
+    fn take_request(&mut self, class: CostClass, subqueue: &SubqueueId, no: ForagerNo, request: &Resources) {
+        self.permits.take(subqueue);
+        self.take(class, no);
+        let mut ledger = self.ledger.take().unwrap_or_else(|| self.open_ledger());
+        ledger.unallocated.entry(no).or_insert_with(|| self.state.unallocated(no)).subtract(request, 1);
+        self.refresh(&mut ledger, no);
+        self.ledger = ledger.into();
+    }
+
+    fn ledger(&self) -> &Ledger {
+        self.ledger.get_or_init(|| self.open_ledger())
+    }
+
+    fn open_ledger(&self) -> Ledger {
+        let left = |(no, allocated)| Some((no, self.state.forager_capacity(no)?.resources.minus(&allocated)));
+        let unallocated: BTreeMap<_, _> = self.in_flight.allocations(self.state).into_iter().filter_map(left).collect();
+        let changed: BTreeSet<ForagerNo> = unallocated.keys().chain(self.freed.keys()).copied().collect();
+        let mut ledger =
+            Ledger { unallocated, spare: self.state.index.allocations.spare.clone(), served: BTreeSet::new() };
+        for no in changed {
+            self.refresh(&mut ledger, no);
+        }
+        ledger
+    }
+
+    fn refresh(&self, ledger: &mut Ledger, no: ForagerNo) {
+        let Some(forager) = self.state.forager(no) else { return };
+        let delta = self.open_delta(no);
+        let has_room = CostClass::ALL.into_iter().any(|class| forager.room(class, &delta) > 0);
+        let spare = has_room.then(|| self.spare(ledger, no));
+        ledger.spare.set(no, spare.as_ref());
+    }
+
+    fn unallocated(&self, ledger: &Ledger, no: ForagerNo) -> Resources {
+        ledger.unallocated.get(&no).cloned().unwrap_or_else(|| self.state.unallocated(no))
+    }
+
+    /// What a forager has neither allocated nor reserved.
+    fn spare(&self, ledger: &Ledger, no: ForagerNo) -> Resources {
+        let mut spare = self.unallocated(ledger, no);
+        if let Some(reservation) = self.state.index.allocations.reserved.get(&no)
+            && !ledger.served.contains(&reservation.instance)
+            && !self.in_flight.is_assigned(&reservation.instance)
+        {
+            spare.subtract(&reservation.request, 1);
+        }
+        spare
+    }
+}

@@ -1,5 +1,6 @@
 //! Programs as tools: their arguments, results, logs and secrets.
 
+mod containment;
 mod fan_in;
 mod logs;
 mod ordinary_hosts;

@@ -9,6 +9,7 @@ mod banner;
 mod exec;
 mod leader;
 mod outputs;
+mod resources;
 mod scheduling;
 
 use std::path::{Path, PathBuf};
@@ -17,7 +18,8 @@ use antfarm_cli_support::cluster_dir::ClusterDir;
 use antfarm_cli_support::local_cluster::layout::{Engine, Layout};
 use antfarm_cli_support::local_cluster::supervise::{Group, Pids, Supervision};
 use antfarm_env::{Env, SystemEnvironment};
-use antfarm_model::DEFAULT_BUNDLE_BYTES;
+use antfarm_forager::Capacity;
+use antfarm_model::{DEFAULT_BUNDLE_BYTES, Resources};
 use anyhow::Context;
 use clap::Args;
 use tempfile::TempDir;
@@ -61,6 +63,10 @@ pub(crate) struct Dev {
     /// Attempts that each forager queues beyond its slots, to start as soon as a slot is free (automatic if omitted)
     #[arg(long, value_name = "N")]
     prefetch: Option<u32>,
+    /// Capacity of each forager, such as cpus=8, memory=16GiB or gpus=2; repeatable [default: all CPUs, and an equal
+    /// part of the memory and GPUs]
+    #[arg(long, value_name = "NAME=AMOUNT")]
+    resource: Vec<Resources>,
     #[command(flatten)]
     scheduling: SchedulingArgs,
     /// Directory for the cluster's data, kept and reused on the next start [default: a temporary one]
@@ -162,6 +168,7 @@ impl Dev {
         console: &Console,
     ) -> anyhow::Result<Exit> {
         let env = Env::new(SystemEnvironment::current());
+        let capacities = resources::capacities(&self.resource, &Capacity::detect(&env), self.foragers)?;
         let interrupts = Interrupts::listen()?;
         let supervision = Supervision {
             pids: Pids::default(),
@@ -174,7 +181,7 @@ impl Dev {
         // A restored cluster gets this store too, so it cannot change the objects of the cluster that was backed up.
         let store = layout.create_store()?;
         let queen_specs = layout.write_queens_with(&env, Some(&store))?;
-        let forager_specs = layout.write_foragers_with(tools, shell_cwd.as_deref(), Some(&store))?;
+        let forager_specs = layout.write_foragers_with(tools, shell_cwd.as_deref(), Some(&store), &capacities)?;
         if let Some(backup) = backup {
             Box::pin(backup.restore_local(&queen_specs[0].config, console)).await?;
         }

@@ -1,5 +1,6 @@
 //! Types that describe a running attempt, shared by the event loop, the executor and the keeper.
 
+mod allocation;
 mod exit;
 mod log;
 mod program;
@@ -9,13 +10,15 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
+use antfarm_model::ResourceUsage;
 use antfarm_protocol::{AttemptRef, Outcome};
 use serde::{Deserialize, Serialize};
 use tokio::sync::mpsc;
 
+pub(crate) use allocation::{Allocation, GPU_VARIABLE};
 pub(crate) use exit::{failure, interpret_exit};
 pub(crate) use log::{Log, LogRequest, Slice, at_level};
-pub(crate) use program::{Exit, ExitReport, ExitRules, SIGKILL, Start, StartOptions};
+pub(crate) use program::{Exit, ExitReport, ExitRules, Measurement, SIGKILL, Start, StartOptions};
 
 use crate::process::ProcessMark;
 
@@ -31,6 +34,8 @@ pub(crate) enum AttemptEvent {
         log: Log,
         /// Whether masking secrets changed the program's standard output.
         masked: bool,
+        /// `None` for a built-in tool, and for a program that was not measured.
+        usage: Option<ResourceUsage>,
     },
     /// The keeper's reply to a log request. `slice` is `None` if the keeper does not have the attempt.
     LiveLog { request: LogRequest, slice: Option<Slice> },

@@ -7,6 +7,7 @@ mod options;
 mod program;
 mod proxy;
 mod queen_address;
+mod resources;
 mod secret;
 mod template;
 mod tool;
@@ -23,9 +24,11 @@ pub use options::{ForagerOptions, ForagerTls};
 pub use program::{OnMasked, ProgramOptions};
 pub use proxy::ForagerProxy;
 pub use queen_address::{InvalidQueenAddress, QueenAddress};
+pub use resources::Capacity;
 pub use template::{InvalidTemplate, Template};
 pub use tool::ToolProgram;
 
+pub(crate) use resources::is_gpu_id;
 pub(crate) use secret::{SecretError, read_secret};
 pub(crate) use template::{Field, Form, Part};
 

@@ -246,8 +246,8 @@ impl EventLoop {
         Ok(())
     }
 
-    /// Handles a message that was added in protocol level 2 or later. Idempotency keys, disconnect graces and files
-    /// are accepted without an epoch check, because they are the same under every leader.
+    /// Handles a message that was added in protocol level 2 or later. Idempotency keys, disconnect graces, files and
+    /// requests are accepted without an epoch check, because they are the same under every leader.
     fn handle_extension(&mut self, session: SessionNo, extension: Extension) {
         let Self { cluster, attempts, logs, exchange, .. } = self;
         if let Extension::LogRead(LogRead { request, attempt, offset }) = extension {
@@ -270,6 +270,8 @@ impl EventLoop {
             exchange.report_store();
         } else if let Extension::Files(files) = extension {
             attempts.add_files(*files);
+        } else if let Extension::Resources(request) = extension {
+            attempts.add_request(request);
         } else if let Extension::BundleChunk(chunk) = extension {
             exchange.chunk_received(chunk);
         } else if let Extension::InputsPage(page) = extension {
@@ -300,11 +302,11 @@ impl EventLoop {
         let Self { cluster, attempts, logs, exchange, .. } = self;
         match event {
             AttemptEvent::Process(process) => attempts.process_started(attempt, process)?,
-            AttemptEvent::Ended { end, log, masked } => {
+            AttemptEvent::Ended { end, log, masked, usage } => {
                 let is_success = matches!(end, End::Finished(Outcome::Succeeded { .. }));
                 let is_program = attempts.table().find(&attempt).is_none_or(Running::outlives_forager);
                 logs.ended(attempt, log, is_success, is_program);
-                attempts.ended(attempt, end, masked, cluster)?;
+                attempts.ended(attempt, end, masked, usage, cluster)?;
                 if attempts.table().find(&attempt).is_some_and(Running::is_uploading) {
                     exchange.report_transfers();
                 }

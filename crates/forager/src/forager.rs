@@ -6,13 +6,15 @@ use std::sync::atomic::AtomicU64;
 use std::time::Duration;
 
 use antfarm_env::{Env, Net};
-use antfarm_model::Limits;
+use antfarm_model::{Limits, Resources};
+use antfarm_protocol::{Extension, ForagerResources};
 use antfarm_storage::{DataFolderLock, Disk};
 use futures_util::future::BoxFuture;
 use tokio::sync::{Notify, mpsc, oneshot, watch};
 
 use crate::attempt::{ResultLimit, StopCause};
 use crate::binding_file::BindingFile;
+use crate::cgroup::AttemptGroup;
 use crate::config::{ForagerConfig, ForagerOptions};
 use crate::error::{StartError, StopError};
 use crate::event_loop::{
@@ -107,6 +109,9 @@ impl Forager {
         let former = journaled.registered.as_ref().map(|registered| registered.incarnation);
         let identity = Identity::new(journaled.registered.take(), env.random(), Arc::clone(&host.boot_id));
         let found = keeper::find(&env, &host.keeper, &data, hides_credentials).await?;
+        if let (None, Some(cgroup)) = (&found, &options.cgroup) {
+            AttemptGroup::clear_all(cgroup).await?;
+        }
         recover(&mut journal, &mut journaled, (&host.keeper, found.as_ref()), &data, identity.rebooted()).await?;
         let history = History::open(&disk, &data.join("history"), (&journaled, former), env.wall_ms())?;
         let unjournaled = unjournaled(&journaled, found.as_ref());
@@ -129,6 +134,7 @@ impl Forager {
             keeper_kind: host.keeper.clone(),
             data,
             hides_credentials,
+            cgroup: options.cgroup.clone(),
             result_bytes: result_bytes.clone(),
             events: attempt_events.clone(),
         };
@@ -143,6 +149,7 @@ impl Forager {
         let lease = found.as_ref().map_or(Deadlines::PAST, |found| found.inventory.lease);
         let level = found.as_ref().map_or(KeeperLevel::LATEST, |found| found.inventory.level);
         let graces = found.as_ref().map(|found| found.inventory.graces.clone()).unwrap_or_default();
+        let held = found.as_ref().map(|found| found.inventory.allocations.clone()).unwrap_or_default();
         let keeper = KeeperClient::open(keeper_context, found);
         for attempt in unjournaled {
             tracing::warn!(%attempt, "the keeper has an attempt that is not in the journal; terminating it");
@@ -169,7 +176,7 @@ impl Forager {
         let logs = AttemptLogs::new(logs, keeper.clone());
         let (runner, recorder) = (Runner::new(context, keeper, attempt_events), Recorder::new(journal, history));
         let lease = Lease::inherited(lease, graces, Suspension::since(env.boot_time(), env.monotonic()));
-        let attempts = Attempts::new(config, options.auto_prefetch, tools, (runner, files), recorder, lease, journaled);
+        let attempts = Attempts::new(config, &options, tools, (runner, files), recorder, (lease, held), journaled);
         let event_loop = EventLoop::new(env.clone(), cluster, attempts, logs, status_out);
         let (ending, ended) = oneshot::channel();
         let probes = Arc::new(Notify::new());
@@ -251,10 +258,20 @@ fn session_context(
         retry_now: Notify::new(),
         level: level.protocol_level(),
         goodbye: std::sync::OnceLock::new(),
-        labels: session::labels_message(&config.labels),
+        announcements: session::labels_message(&config.labels).into_iter().chain(capacity(options, level)).collect(),
         refused: watch::Sender::default(),
         reachability: std::sync::Mutex::default(),
     }
+}
+
+/// The message with the forager's capacity, if it has one and its keeper can honor requests.
+fn capacity(options: &ForagerOptions, level: KeeperLevel) -> Option<Extension> {
+    let (capacity, enforcement) =
+        (options.resources.amounts().or(&Resources::default()), options.enforcement_in_force());
+    (level.supports_resources() && !capacity.is_empty()).then(|| {
+        tracing::info!(enforcement = enforcement.as_str(), "capacity: {capacity}");
+        Extension::Capacity(ForagerResources { capacity, enforcement })
+    })
 }
 
 fn system(what: &'static str, source: io::Error) -> StartError {

@@ -3,7 +3,7 @@
 use antfarm_fuzzing::Target;
 use antfarm_model::{
     ContentDigest, CostClass, EffectClass, Fence, FilePattern, GraphNo, Incarnation, Namespace, NodeNo, ObjectKey,
-    Outputs,
+    Outputs, ResourceUsage,
 };
 use antfarm_protocol::{AttemptRef, FailureKind, ForagerMessage, JsonText, MAX_ATTEMPTS, Outcome, RejectReason};
 
@@ -32,7 +32,8 @@ fn attempt(fence: u64) -> AttemptRef {
 fn records() -> Vec<Record> {
     let succeeded = Outcome::Succeeded { result: JsonText::new("[1, {}]").expect("it is JSON") };
     let failed = Outcome::Failed { kind: FailureKind::Exit, message: "exit code 1".into() };
-    let (namespace, success) = (Namespace([1, 2]), ProgramSuccess { result: JsonText::null(), masked: true });
+    let usage = Some(ResourceUsage { cpu_ms: 1, run_ms: 2, peak_memory_bytes: 3, out_of_memory: true });
+    let (namespace, success) = (Namespace([1, 2]), ProgramSuccess { result: JsonText::null(), masked: true, usage });
     let patterns = ["a", "b/*"].map(|pattern| FilePattern::new(pattern).expect("it is a pattern")).into();
     let key = ObjectKey { namespace, graph: GraphNo(300), node: NodeNo(2), index: 3, fence: Fence(6) };
     let outputs = Outputs { key, listing: ContentDigest([7; 32]), files: 1, bytes: 6 };
@@ -41,7 +42,7 @@ fn records() -> Vec<Record> {
         Record::Started { attempt: attempt(1), mark: 1 << 60, class: CostClass::Io, effects: EffectClass::Guarded },
         Record::Process { attempt: attempt(1), process: ProcessMark { id: 7, started_ticks: 9 } },
         Record::Ended(vec![Report::result(attempt(1), succeeded)]),
-        Record::Ended(vec![Report::result(attempt(2), failed)]),
+        Record::Ended(vec![Report::result(attempt(2), failed).with_usage(usage)]),
         Record::Ended(vec![Report::cancelled(attempt(3), true)]),
         Record::Ended(vec![Report::rejected(attempt(4), RejectReason::NoSlot)]),
         Record::Ended(vec![Report::returned(attempt(5))]),
@@ -58,6 +59,11 @@ fn written(records: &[Record]) -> Vec<u8> {
         encode(record, &mut batch);
     }
     batch
+}
+
+#[test]
+fn every_kind_of_journal_record_round_trips() {
+    assert_eq!(decode(&written(&records())), Some(records()));
 }
 
 #[test]

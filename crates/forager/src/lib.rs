@@ -14,9 +14,11 @@
 mod attempt;
 mod binding_file;
 mod calls;
+mod cgroup;
 mod cluster_identity;
 mod compat;
 mod config;
+mod detect;
 mod epoch_file;
 mod error;
 mod event_loop;
@@ -43,8 +45,8 @@ mod stored_state;
 pub use calls::Calls;
 pub use compat::{Keeping, Workshop};
 pub use config::{
-    ConfigError, DEFAULT_KILL_GRACE, DEFAULT_PREFETCH, DEFAULT_SLOTS, ForagerCache, ForagerConfig, ForagerLogs,
-    ForagerOptions, ForagerProxy, ForagerTls, InvalidQueenAddress, InvalidTemplate, MAX_SLOTS, OnMasked,
+    Capacity, ConfigError, DEFAULT_KILL_GRACE, DEFAULT_PREFETCH, DEFAULT_SLOTS, ForagerCache, ForagerConfig,
+    ForagerLogs, ForagerOptions, ForagerProxy, ForagerTls, InvalidQueenAddress, InvalidTemplate, MAX_SLOTS, OnMasked,
     ProgramOptions, QueenAddress, Template, ToolProgram,
 };
 pub use error::{StartError, StopError};

@@ -6,6 +6,7 @@
 mod backoff;
 mod leftovers;
 mod mark;
+mod memory;
 pub(crate) mod open_files;
 mod pinned;
 mod proc_files;
@@ -16,10 +17,11 @@ mod tree;
 pub(crate) use backoff::Backoff;
 pub(crate) use leftovers::{Leftover, kill_leftovers};
 pub use mark::{InvalidProcessMark, ProcessMark};
+pub(crate) use memory::TreeMemory;
 pub(crate) use pinned::PinnedProcess;
 #[cfg(test)]
 pub(crate) use pinned::is_running;
-pub(crate) use proc_files::{boot_id, lease_sentry_mark, load_average_percent, sentry_mark};
+pub(crate) use proc_files::{boot_id, lease_sentry_mark, listed_children, load_average_percent, sentry_mark};
 pub(crate) use requirements::check_requirements;
 pub(crate) use search::{Search, sum_all};
 pub(crate) use tree::{children, kill_descendants};

@@ -1,6 +1,6 @@
 //! The final report of an attempt, which the forager resends until a leader confirms it.
 
-use antfarm_model::Outputs;
+use antfarm_model::{Outputs, ResourceUsage};
 use antfarm_protocol::{
     AttemptRef, Cancelled, Codec, ForagerMessage, Frame, LARGEST_FRAME_BYTES, Outcome, Reject, RejectReason, Returned,
     TaskResult,
@@ -18,11 +18,13 @@ pub(crate) struct Report {
     masked: bool,
     /// The files that a successful attempt has stored.
     outputs: Option<Box<Outputs>>,
+    /// What the attempt's program used.
+    usage: Option<Box<ResourceUsage>>,
 }
 
 impl Report {
     fn new(attempt: AttemptRef, message: ForagerMessage) -> Self {
-        Self { attempt, message: Box::new(message), masked: false, outputs: None }
+        Self { attempt, message: Box::new(message), masked: false, outputs: None, usage: None }
     }
 
     /// The report of an attempt that ran and ended with `outcome`.
@@ -32,8 +34,9 @@ impl Report {
 
     /// The report of an attempt whose program succeeded, and whose outputs are in the store.
     pub(crate) fn stored(attempt: AttemptRef, success: ProgramSuccess, outputs: Outputs) -> Self {
-        let ProgramSuccess { result, masked } = success;
+        let ProgramSuccess { result, masked, usage } = success;
         Self { masked, outputs: Some(Box::new(outputs)), ..Self::result(attempt, Outcome::Succeeded { result }) }
+            .with_usage(usage)
     }
 
     /// The report of a cancelled attempt. `started` is whether it had been launched.
@@ -56,6 +59,14 @@ impl Report {
         Self { masked: masked && self.is_success(), ..self }
     }
 
+    pub(crate) fn with_usage(self, usage: Option<ResourceUsage>) -> Self {
+        Self { usage: usage.map(Box::new), ..self }
+    }
+
+    pub(crate) fn usage(&self) -> Option<ResourceUsage> {
+        self.usage.as_deref().copied()
+    }
+
     pub(crate) fn is_success(&self) -> bool {
         matches!(*self.message, ForagerMessage::Result(TaskResult { outcome: Outcome::Succeeded { .. }, .. }))
     }
@@ -65,7 +76,7 @@ impl Report {
         let ForagerMessage::Result(TaskResult { outcome: Outcome::Succeeded { result }, .. }) = &*self.message else {
             return None;
         };
-        Some(ProgramSuccess { result: result.clone(), masked: self.masked })
+        Some(ProgramSuccess { result: result.clone(), masked: self.masked, usage: self.usage() })
     }
 
     pub(crate) fn outputs(&self) -> Option<&Outputs> {

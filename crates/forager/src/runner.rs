@@ -64,7 +64,7 @@ impl Runner {
     fn spawn(&self, attempt: AttemptRef, end: impl Future<Output = End> + Send + 'static) {
         let events = self.events.clone();
         self.context.env.spawn(async move {
-            let ended = AttemptEvent::Ended { end: end.await, log: Log::default(), masked: false };
+            let ended = AttemptEvent::Ended { end: end.await, log: Log::default(), masked: false, usage: None };
             let _ = events.send((attempt, ended)).await; // the event loop may have exited
         });
     }

@@ -11,7 +11,7 @@ mod watchdog;
 
 use antfarm_model::Outputs;
 use antfarm_protocol::{
-    Extension, FilesResult, ForagerMessage, MAX_MESSAGES, MaskedResult, Outcome, QueenMessage, TaskResult,
+    AttemptUsage, Extension, FilesResult, ForagerMessage, MAX_MESSAGES, MaskedResult, Outcome, QueenMessage, TaskResult,
 };
 use tokio::sync::mpsc;
 
@@ -47,11 +47,13 @@ pub(crate) struct Queued {
     pub(crate) masked: bool,
     /// The stored files, if the message is a result with any.
     pub(crate) outputs: Option<Box<Outputs>>,
+    /// What the program used, if the message is the end of its attempt.
+    pub(crate) usage: Option<Box<AttemptUsage>>,
 }
 
 impl From<ForagerMessage> for Queued {
     fn from(message: ForagerMessage) -> Self {
-        Self { message, masked: false, outputs: None }
+        Self { message, masked: false, outputs: None, usage: None }
     }
 }
 

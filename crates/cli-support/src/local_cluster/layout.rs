@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use antfarm_client::Client;
 use antfarm_env::{Env, Identity};
-use antfarm_forager::{ForagerConfig, ForagerOptions, ProgramOptions, ToolProgram};
+use antfarm_forager::{Capacity, ForagerConfig, ForagerOptions, ProgramOptions, ToolProgram};
 use antfarm_model::{Labels, MemberId, Name, Order, Placement, Span};
 use antfarm_queen::{EngineKind, InitialMember, QueenConfig, QueenOptions, RaftConfig};
 use antfarm_store::StoreConfig;
@@ -286,21 +286,23 @@ impl Layout {
 
     /// Writes the foragers' configurations, without a store. With `shell_cwd`, they run shell commands in that directory.
     pub fn write_foragers(&self, tools: &[Tool], shell_cwd: Option<&Path>) -> anyhow::Result<Vec<Spec>> {
-        self.write_foragers_with(tools, shell_cwd, None)
+        self.write_foragers_with(tools, shell_cwd, None, &[])
     }
 
-    /// Like [`Layout::write_foragers`], with this store.
+    /// Like [`Layout::write_foragers`], with this store, and the capacities of forager 1, forager 2 and so on.
     #[doc(hidden)]
     pub fn write_foragers_with(
         &self,
         tools: &[Tool],
         shell_cwd: Option<&Path>,
         store: Option<&StoreConfig>,
+        capacities: &[Capacity],
     ) -> anyhow::Result<Vec<Spec>> {
         let foragers = (1..=self.foragers).map(|forager| {
             let name = format!("forager-{forager}");
             let labels = self.scheduling.labels.get(usize::from(forager) - 1).cloned().unwrap_or_default();
-            let config = self.forager(&name, labels, tools, shell_cwd, store)?;
+            let capacity = capacities.get(usize::from(forager) - 1).cloned().unwrap_or_default();
+            let config = self.forager(&name, labels, capacity, tools, shell_cwd, store)?;
             self.write("forager", name, &config)
         });
         foragers.collect()
@@ -324,6 +326,7 @@ impl Layout {
         &self,
         name: &str,
         labels: Labels,
+        capacity: Capacity,
         tools: &[Tool],
         shell_cwd: Option<&Path>,
         store: Option<&StoreConfig>,
@@ -336,6 +339,7 @@ impl Layout {
         let commands = tools.iter().filter_map(|tool| Some((tool.manifest.name.clone(), tool.command.clone()?)));
         config.tools = commands.map(|(name, command)| (name, ToolProgram { command })).collect();
         let mut options = if self.secure { secure_forager() } else { ForagerOptions::default() };
+        options.resources = capacity;
         options.auto_prefetch = self.prefetch.is_none();
         options.store = store.cloned();
         options.append_dirs = self.secure.then(|| vec![self.ledgers()]);

@@ -94,6 +94,15 @@ builtin_tools = true
 # shell_cwd = "/srv/jobs"
 # Directories below which the built-in `append` may write. Unset means none with [tls], and all without.
 # append_dirs = ["/var/lib/antfarm/ledgers"]
+# How programs are kept within their requests: "cgroup", "watch" or "none". Unset uses a cgroup if one was delegated.
+# enforcement = "watch"
+
+# The capacity for nodes with `resources`. Unset amounts are detected, and any other key is a named resource.
+# [resources]
+# cpus = 8
+# memory = "14GiB"
+# A count, or a list of ids.
+# gpus = [0, 1]
 
 # Attempt logs.
 # [logs]

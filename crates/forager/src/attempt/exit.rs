@@ -1,10 +1,10 @@
 //! Turns a program's exit status and output into the outcome of its attempt.
 
-use antfarm_model::{OutputFormat, PERMANENT_FAILURE};
+use antfarm_model::{OutputFormat, PERMANENT_FAILURE, Resource};
 use antfarm_protocol::{FailureKind, JsonText, LARGEST_LOG_BYTES, Outcome};
 use serde_json::Value;
 
-use crate::attempt::{End, Exit, ExitReport, ExitRules, Log, SIGKILL, stack_trace};
+use crate::attempt::{End, Exit, ExitReport, ExitRules, Log, Measurement, SIGKILL, stack_trace};
 use crate::config::OnMasked;
 
 /// `EX_TEMPFAIL`: the exit status by which a program reports a temporary failure that is worth a retry.
@@ -67,7 +67,7 @@ fn outcome(ended: &ExitReport, rules: &ExitRules, result_bytes: usize) -> Outcom
             (FailureKind::Exit, format!("exit code 137 (a child process got SIGKILL, {EXTERNAL_KILL})"))
         }
         Exit::Code(code) => (FailureKind::Exit, format!("exit code {code}")),
-        Exit::Signal(SIGKILL) => (FailureKind::Signal, format!("ended by signal 9 (SIGKILL, {EXTERNAL_KILL})")),
+        Exit::Signal(SIGKILL) => (FailureKind::Signal, describe_kill(ended.measurement)),
         Exit::Signal(signal) => (FailureKind::Signal, format!("ended by signal {signal}")),
         Exit::NotStarted(why) => return failure(FailureKind::NotStarted, why.clone()),
         Exit::Unknown => return Outcome::Interrupted,
@@ -77,6 +77,14 @@ fn outcome(ended: &ExitReport, rules: &ExitRules, result_bytes: usize) -> Outcom
     }
     let printed = if ended.log.trim_ascii().is_empty() { &ended.output } else { &ended.log };
     failure(kind, with_tail(summary, printed))
+}
+
+fn describe_kill(measurement: Option<Measurement>) -> String {
+    let Some(Measurement { killed_at_bytes: Some(limit), peak_memory_bytes, .. }) = measurement else {
+        return format!("ended by signal 9 (SIGKILL, {EXTERNAL_KILL})");
+    };
+    let (limit, peak) = (Resource::Memory.format(limit), peak_memory_bytes.div_ceil(1 << 20));
+    format!("out of memory: killed at its limit of {limit} (resources.memory), with a peak of {peak}MiB")
 }
 
 /// The result of a program that exited with status 0.

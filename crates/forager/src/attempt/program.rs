@@ -3,11 +3,11 @@
 
 use std::path::PathBuf;
 
-use antfarm_model::OutputFormat;
+use antfarm_model::{OutputFormat, ResourceUsage};
 use antfarm_protocol::AttemptRef;
 use serde::{Deserialize, Serialize};
 
-use crate::attempt::StopCause;
+use crate::attempt::{Allocation, StopCause};
 use crate::config::OnMasked;
 
 /// The number of SIGKILL, as it appears in [`Exit::Signal`].
@@ -43,6 +43,9 @@ pub(crate) struct StartOptions {
     /// change; `KeeperRequest::StartWithMasking` carries it.
     #[serde(skip)]
     pub(crate) on_masked: OnMasked,
+    /// The attempt's resources, if it has a request. `KeeperRequest::StartAllocated` carries them.
+    #[serde(skip)]
+    pub(crate) allocation: Option<Box<Allocation>>,
 }
 
 /// How to interpret a program's exit. The keeper stores these rules, so that they still apply after the forager
@@ -73,12 +76,38 @@ pub(crate) struct ExitReport {
     /// encoding must not change; `KeeperEvent::EndedMasked` carries it.
     #[serde(skip)]
     pub(crate) masked: Option<OnMasked>,
+    /// What the program used. `KeeperEvent::Measured` carries it.
+    #[serde(skip)]
+    pub(crate) measurement: Option<Measurement>,
+}
+
+/// What all processes of an attempt used.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Measurement {
+    pub(crate) cpu_ms: u64,
+    pub(crate) run_ms: u64,
+    pub(crate) peak_memory_bytes: u64,
+    /// The memory limit, if the program was killed for reaching it.
+    pub(crate) killed_at_bytes: Option<u64>,
+}
+
+impl Measurement {
+    pub(crate) fn usage(self) -> ResourceUsage {
+        let Self { cpu_ms, run_ms, peak_memory_bytes, killed_at_bytes } = self;
+        ResourceUsage { cpu_ms, run_ms, peak_memory_bytes, out_of_memory: killed_at_bytes.is_some() }
+    }
 }
 
 impl ExitReport {
     /// An exit report without any output.
     pub(crate) fn without_output(exit: Exit, stopped: Option<StopCause>) -> Self {
-        Self { exit, stopped, output: Vec::new(), too_large: false, log: Vec::new(), masked: None }
+        Self { exit, stopped, output: Vec::new(), too_large: false, log: Vec::new(), masked: None, measurement: None }
+    }
+
+    /// Adds the measurement. A kill at the limit replaces the exit, because a parent may have seen its child die first.
+    pub(crate) fn measured(self, measurement: Option<Measurement>) -> Self {
+        let is_killed = measurement.is_some_and(|measurement| measurement.killed_at_bytes.is_some());
+        Self { exit: if is_killed { Exit::Signal(SIGKILL) } else { self.exit }, measurement, ..self }
     }
 
     /// The exit report of a program that was not started, with the reason.

@@ -3,16 +3,17 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
-use antfarm_model::{Name, SHELL_TOOL, TokenSecret};
+use antfarm_model::{Enforcement, Name, SHELL_TOOL, TokenSecret};
 use antfarm_store::{InjectedBackend, StoreConfig};
 use antfarm_tls::Files;
 use serde::{Deserialize, Serialize};
 use toml::{Table, Value};
 
 use super::program::{ProgramsDocument, is_default};
-use super::{ConfigError, ForagerCache, ForagerConfig, ForagerLogs, ForagerProxy, ProgramOptions};
+use super::{Capacity, ConfigError, ForagerCache, ForagerConfig, ForagerLogs, ForagerProxy, ProgramOptions};
 
-const KEYS: [&str; 8] = ["allow_shell", "shell_cwd", "append_dirs", "logs", "store", "cache", "tls", "proxy"];
+const KEYS: [&str; 10] =
+    ["allow_shell", "shell_cwd", "append_dirs", "logs", "store", "cache", "tls", "proxy", "resources", "enforcement"];
 
 /// The settings of a forager that are not in `ForagerConfig`. Callers build that type with struct literals, so a new
 /// field there would break them.
@@ -64,6 +65,17 @@ pub struct ForagerOptions {
     /// The token is never stored in a file.
     #[serde(skip)]
     pub canary_token: Option<TokenSecret>,
+    /// The `[resources]` section. [`Forager`](crate::Forager) detects nothing itself, and announces no empty capacity.
+    #[serde(skip_serializing_if = "is_default")]
+    #[doc(hidden)]
+    pub resources: Capacity,
+    /// How to keep programs within their requests. `None` uses a cgroup if one was delegated, and else the watch.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[doc(hidden)]
+    pub enforcement: Option<Enforcement>,
+    /// The cgroup that `fit_to_machine` has prepared.
+    #[serde(skip)]
+    pub(crate) cgroup: Option<PathBuf>,
 }
 
 /// The `[tls]` section. Only the canary foragers that a drill starts may omit the certificate.
@@ -107,6 +119,14 @@ impl ForagerOptions {
     pub fn tls_files(&self) -> Option<Files> {
         let tls = self.tls.clone()?;
         Some(Files { ca: tls.ca?, cert: tls.cert?, key: tls.key? })
+    }
+
+    pub(crate) fn enforcement_in_force(&self) -> Enforcement {
+        match (&self.cgroup, self.enforcement) {
+            (Some(_), _) => Enforcement::Cgroup,
+            (None, Some(Enforcement::None)) => Enforcement::None,
+            (None, _) => Enforcement::Watch,
+        }
     }
 
     /// Whether programs must not inherit the environment variables from which the store gets its credentials.
@@ -231,7 +251,7 @@ fn with_option_keys(error: ConfigError) -> ConfigError {
 /// Returns an error message for each key under `[tools]` that belongs elsewhere. Such keys typically come from
 /// appending to the file, or from pasting in a tools file.
 fn misplaced_keys(file: &Table) -> Vec<String> {
-    const MANIFEST_KEYS: [&str; 9] = [
+    const MANIFEST_KEYS: [&str; 10] = [
         "cost_class",
         "effects",
         "timeout",
@@ -241,6 +261,7 @@ fn misplaced_keys(file: &Table) -> Vec<String> {
         "max_concurrent",
         "rate",
         "burst",
+        "resources",
     ];
     const TOP_LEVEL_HINT: &str = "if this is a top-level key, move it above the first [table]";
     let mut errors = Vec::new();

@@ -1,5 +1,7 @@
 //! The lifecycle of an attempt on a forager: assignment, queueing, start, cancellation, report and confirmation.
 
+mod admission;
+mod allocations;
 mod announced;
 mod files;
 mod interrupt;
@@ -8,21 +10,20 @@ mod prefetch;
 mod prefetch_offer;
 mod recorder;
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use antfarm_env::Env;
-use antfarm_model::{CostClass, EffectClass, Span};
-use antfarm_protocol::{
-    Accept, Assign, AttemptKey, AttemptRef, Cancel, LongestLease, Outcome, RejectReason, TaskFiles,
-};
+use antfarm_model::{CostClass, EffectClass, ResourceUsage, Resources, Span};
+use antfarm_protocol::{Accept, Assign, AttemptKey, AttemptRef, Cancel, LongestLease, Outcome, TaskFiles};
 use antfarm_storage::StorageError;
 
 use super::cluster::{Cluster, Identity};
 use super::table::{AttemptState, AttemptTable, Running, Staged};
-use crate::attempt::{End, Stop, StopCause};
+use crate::attempt::{Allocation, End, Stop, StopCause};
 use crate::calls::Calls;
-use crate::config::ForagerConfig;
+use crate::config::{ForagerConfig, ForagerOptions};
 use crate::executor::{Job, Tool, Tools};
 use crate::files::{Files, WantedOutputs};
 use crate::journal::{JournalState, Record};
@@ -30,6 +31,7 @@ use crate::keeper::KeeperClient;
 use crate::process::ProcessMark;
 use crate::report::Report;
 use crate::runner::Runner;
+use allocations::Allocations;
 use announced::Announced;
 pub(crate) use lease::Lease;
 use prefetch::Prefetcher;
@@ -49,6 +51,9 @@ pub(crate) struct Attempts {
     keys: Announced<String>,
     /// The files of attempts that have no slot yet.
     task_files: Announced<TaskFiles>,
+    /// The requests of attempts that have not been admitted.
+    requests: Announced<Resources>,
+    allocations: Allocations,
     /// `None` if the prefetch is configured instead of automatic.
     prefetcher: Option<Prefetcher>,
     calls: Calls,
@@ -64,11 +69,11 @@ impl Attempts {
     /// Restores the attempts that the previous forager process recorded in the journal (`journaled`).
     pub(crate) fn new(
         config: Arc<ForagerConfig>,
-        auto_prefetch: bool,
+        options: &ForagerOptions,
         tools: Tools,
         (runner, files): (Runner, Files),
         recorder: Recorder,
-        lease: Lease,
+        (lease, held): (Lease, BTreeMap<AttemptRef, Allocation>),
         journaled: JournalState,
     ) -> Self {
         let env = runner.context().env.clone();
@@ -76,7 +81,8 @@ impl Attempts {
         let uploads: Vec<_> = uploads.collect();
         let mut attempts = Self {
             table: AttemptTable::recovered(journaled, |attempt| runner.program(attempt)),
-            prefetcher: (auto_prefetch && config.prefetch == 0).then(|| Prefetcher::new(config.slots, env.monotonic())),
+            prefetcher: (options.auto_prefetch && config.prefetch == 0)
+                .then(|| Prefetcher::new(config.slots, env.monotonic())),
             now: env.monotonic(),
             env,
             config,
@@ -87,6 +93,8 @@ impl Attempts {
             files,
             keys: Announced::new(),
             task_files: Announced::new(),
+            requests: Announced::new(),
+            allocations: Allocations::new(options, held),
             calls: Calls::default(),
             pending_launches: Vec::new(),
             accepted: Vec::new(),
@@ -139,68 +147,6 @@ impl Attempts {
         let lease = self.table.has_guarded().then(|| self.lease.next_stop_in(self.env.boot_time())).flatten();
         let prefetch = [self.prefetcher.as_ref().and_then(Prefetcher::due_at), self.return_due_at()];
         prefetch.into_iter().flatten().map(|at| at.saturating_sub(monotonic)).chain(lease).min()
-    }
-
-    /// Handles `task.assign`. A repeated assignment never starts the attempt twice.
-    pub(super) fn assign(&mut self, assign: Assign, draining: bool, cluster: &mut Cluster) -> Result<(), StorageError> {
-        let attempt = assign.attempt;
-        let has_capacity = self.table.has_capacity();
-        match self.table.state_of(&attempt) {
-            AttemptState::Running(_) => self.accepted.push(attempt),
-            AttemptState::Ended(report) => cluster.sessions().report_to_leader(report),
-            AttemptState::Confirmed => {}
-            AttemptState::Unstarted => {
-                self.table.enqueue(assign, self.now);
-                self.fill_slots(cluster)?;
-            }
-            AttemptState::New if has_capacity => self.admit(assign, draining, cluster)?,
-            AttemptState::New => {
-                tracing::warn!(%attempt, "assignment deferred: too many unacknowledged results; the leader will resend it");
-            }
-        }
-        Ok(())
-    }
-
-    /// Rejects, completes, starts or queues a new attempt.
-    fn admit(&mut self, assign: Assign, draining: bool, cluster: &mut Cluster) -> Result<(), StorageError> {
-        if let Some(reason) = self.reject_reason(&assign, draining) {
-            return self.close(Report::rejected(assign.attempt, reason), EffectClass::Pure, cluster);
-        }
-        if let Some(outcome) = self.refuse_files(&assign) {
-            return self.close(Report::result(assign.attempt, outcome), EffectClass::Pure, cluster);
-        }
-        if !self.needs_lease(&assign) {
-            if let Some(outcome) = self.instant_outcome(&assign) {
-                self.count_call(assign.attempt);
-                self.record_run_time(&assign, self.now);
-                return self.close(Report::result(assign.attempt, outcome), assign.work.effects, cluster);
-            }
-            if self.has_slot(assign.work.class) {
-                return self.take_slot(assign);
-            }
-        }
-        self.table.enqueue(assign, self.now);
-        Ok(())
-    }
-
-    fn reject_reason(&self, assign: &Assign, draining: bool) -> Option<RejectReason> {
-        let (taken, taken_of_class) = self.table.taken(assign.work.class);
-        // Irrevocable attempts are never prefetched.
-        let prefetch = self.prefetcher.as_ref().map_or(self.config.prefetch, Prefetcher::accepted_depth);
-        let beyond = if assign.work.effects == EffectClass::Irrevocable { 0 } else { prefetch };
-        let class_limit = self.config.class_slots.get(&assign.work.class);
-        let class_is_full = class_limit.is_some_and(|limit| taken_of_class >= limit.saturating_add(beyond));
-        if draining {
-            Some(RejectReason::Draining)
-        } else if self.tools.find(&assign.work.tool).is_none() {
-            Some(RejectReason::UnknownTool)
-        } else if assign.deadline_ms == Some(0) {
-            Some(RejectReason::DeadlinePassed)
-        } else if taken >= self.config.slots + beyond || class_is_full {
-            Some(RejectReason::NoSlot)
-        } else {
-            None
-        }
     }
 
     /// Whether the attempt must wait because it is guarded or irrevocable and the forager has no lease. Such a forager
@@ -305,7 +251,8 @@ impl Attempts {
             tracing::debug!(%attempt, epoch = assign.epoch.0, may_overlap, "attempt started");
             self.count_call(attempt);
             let (grace, key) = (self.lease.grace_of(&attempt), self.keys.take(&attempt));
-            let job = Job { assign, mark, grace, key, directory };
+            let allocation = self.allocations.find(&attempt).cloned().map(Box::new);
+            let job = Job { assign, mark, grace, key, directory, allocation };
             self.table.launched(&attempt, self.runner.start(tool, job));
             self.accepted.push(attempt);
         }
@@ -383,8 +330,10 @@ impl Attempts {
         attempt: AttemptRef,
         end: End,
         masked: bool,
+        usage: Option<ResourceUsage>,
         cluster: &mut Cluster,
     ) -> Result<(), StorageError> {
+        self.allocations.release(&attempt);
         // Otherwise, a previous forager process has already journaled the program's end.
         let Some(running) = self.table.find(&attempt).filter(|running| !running.is_uploading()) else { return Ok(()) };
         let report = match end {
@@ -397,7 +346,7 @@ impl Attempts {
             End::Stopped { cause: StopCause::Cancelled, .. } => Report::cancelled(attempt, true),
             End::Stopped { cause: StopCause::Interrupted, .. } => Report::result(attempt, Outcome::Interrupted),
         };
-        let report = report.with_masked(masked);
+        let report = report.with_masked(masked).with_usage(usage);
         if report.is_masked() {
             tracing::warn!(%attempt, "masking replaced a secret in a result");
         }
@@ -433,6 +382,8 @@ impl Attempts {
         self.lease.remove_grace(&report.attempt());
         self.keys.take(&report.attempt());
         self.task_files.take(&report.attempt());
+        self.requests.take(&report.attempt());
+        self.allocations.release(&report.attempt());
         self.files.release(&report.attempt());
         self.table.add_report(report);
         Ok(())

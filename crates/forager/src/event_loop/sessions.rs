@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use antfarm_model::{Epoch, MemberId, Name};
-use antfarm_protocol::{Extension, ForagerMessage, Goodbye, MemberAddress};
+use antfarm_protocol::{AttemptUsage, Extension, ForagerMessage, Goodbye, MemberAddress};
 use antfarm_storage::QueueLength;
 use tokio::sync::mpsc;
 
@@ -220,7 +220,13 @@ impl Sessions {
     pub(super) fn report(&mut self, session: SessionNo, report: &Report) {
         if let Some(session) = self.open.get_mut(&session) {
             let outputs = report.outputs().copied().map(Box::new);
-            session.outbox.push(Queued { message: report.message().clone(), masked: report.is_masked(), outputs });
+            let usage = report.usage().map(|usage| Box::new(AttemptUsage { attempt: report.attempt(), usage }));
+            session.outbox.push(Queued {
+                message: report.message().clone(),
+                masked: report.is_masked(),
+                outputs,
+                usage,
+            });
         }
     }
 

@@ -56,6 +56,7 @@ pub(crate) fn prepare(
                 secret_variables: options.secret_env.keys().cloned().collect(),
                 rules: ExitRules { output: options.output, no_retry_exit_codes, is_shell: false },
                 on_masked: options.on_masked,
+                allocation: None,
             }
         }
         Program::Shell { cwd } => {
@@ -71,6 +72,7 @@ pub(crate) fn prepare(
         start.environment.extend(directory.to_str().map(|path| ("PWD".to_owned(), path.to_owned())));
         options.cwd = Some(directory.clone());
     }
+    options.allocation.clone_from(&job.allocation);
     Ok((start, options))
 }
 

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use antfarm_model::{FilePattern, Namespace, ObjectKey, Outputs};
+use antfarm_model::{FilePattern, Namespace, ObjectKey, Outputs, ResourceUsage};
 use antfarm_protocol::{AttemptRef, FailureKind, JsonText, Outcome, TaskFiles};
 use antfarm_store::UploadError;
 
@@ -31,6 +31,7 @@ pub(crate) struct ProgramSuccess {
     pub(crate) result: JsonText,
     /// Whether masking a secret changed the result.
     pub(crate) masked: bool,
+    pub(crate) usage: Option<ResourceUsage>,
 }
 
 impl WantedOutputs {

@@ -1,11 +1,14 @@
 //! The records of the journal. Their encoding is stable: variants may only be appended, and changing a field needs a
 //! new format version.
 
+mod usage;
+
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use antfarm_model::{
     ContentDigest, CostClass, EffectClass, Fence, FilePattern, GraphNo, Incarnation, Namespace, NodeNo, ObjectKey,
-    Outputs,
+    Outputs, ResourceUsage,
 };
 use antfarm_protocol::{AttemptRef, JsonText, MAX_ATTEMPTS, wire_enum};
 use serde::{Deserialize, Serialize};
@@ -109,6 +112,7 @@ pub(crate) fn encode(record: &Record, batch: &mut Vec<u8>) {
             patterns: outputs.patterns.iter().map(FilePattern::as_str).collect::<Vec<_>>().join(PATTERN_SEPARATOR),
         },
         Record::Succeeded { attempt, success } => {
+            usage::encode(attempt, success.usage, batch);
             RecordV1::Succeeded { attempt: to_stored(attempt), success: success_to_stored(success) }
         }
     };
@@ -116,6 +120,9 @@ pub(crate) fn encode(record: &Record, batch: &mut Vec<u8>) {
 }
 
 fn encode_reports(reports: &[Report], batch: &mut Vec<u8>) {
+    for report in reports {
+        usage::encode(&report.attempt(), report.usage(), batch);
+    }
     let share_record = |one: &Report, next: &Report| {
         one.is_masked() == next.is_masked() && one.outputs().is_none() && next.outputs().is_none()
     };
@@ -145,13 +152,17 @@ pub(crate) fn decode(batch: &[u8]) -> Option<Vec<Record>> {
     if u16::from_le_bytes(*version) != VERSION {
         return None;
     }
-    let (mut records, mut ends) = (Vec::new(), 0);
+    let (mut records, mut ends, mut usages) = (Vec::new(), 0, BTreeMap::new());
     while !rest.is_empty() {
         let (stored, consumed) = antfarm_binary::decode_first::<RecordV1>(rest)?;
         rest = &rest[consumed..];
         let record = match stored {
             RecordV1::Registered { incarnation, boot_id } => {
                 Record::Registered(Registration { incarnation: Incarnation(incarnation), boot_id })
+            }
+            RecordV1::Started { attempt, mark: usage::MARK, .. } => {
+                usages.insert(from_stored(attempt), usage::decode(&mut rest)?);
+                continue;
             }
             RecordV1::Started { attempt, mark, class, effects } => {
                 Record::Started { attempt: from_stored(attempt), mark, class: class.into(), effects: effects.into() }
@@ -166,7 +177,11 @@ pub(crate) fn decode(batch: &[u8]) -> Option<Vec<Record>> {
                     return None;
                 }
                 let masked = records.pop_if(|last| *last == MASKED && reports.iter().all(Report::is_success)).is_some();
-                Record::Ended(reports.into_iter().map(|report| report.with_masked(masked)).collect())
+                let complete = |report: Report| {
+                    let usage = usages.remove(&report.attempt());
+                    report.with_masked(masked).with_usage(usage)
+                };
+                Record::Ended(reports.into_iter().map(complete).collect())
             }
             RecordV1::Confirmed { attempts } => Record::Confirmed(attempts.into_iter().map(from_stored).collect()),
             RecordV1::Outputs { attempt, namespace, patterns } => {
@@ -176,13 +191,15 @@ pub(crate) fn decode(batch: &[u8]) -> Option<Vec<Record>> {
                 Record::Outputs { attempt: from_stored(attempt), outputs: Box::new(outputs) }
             }
             RecordV1::Succeeded { attempt, success } => {
-                Record::Succeeded { attempt: from_stored(attempt), success: success_from_stored(success)? }
+                let attempt = from_stored(attempt);
+                Record::Succeeded { attempt, success: success_from_stored(success, usages.remove(&attempt))? }
             }
             RecordV1::Stored { attempt, success, namespace, listing, files, bytes } => {
                 let attempt @ AttemptRef { graph, node, index, fence } = from_stored(attempt);
                 let key = ObjectKey { namespace: Namespace(namespace), graph, node, index, fence };
                 let outputs = Outputs { key, listing: ContentDigest(listing), files, bytes };
-                Record::Ended(vec![Report::stored(attempt, success_from_stored(success)?, outputs)])
+                let success = success_from_stored(success, usages.remove(&attempt))?;
+                Record::Ended(vec![Report::stored(attempt, success, outputs)])
             }
         };
         records.push(record);
@@ -190,12 +207,12 @@ pub(crate) fn decode(batch: &[u8]) -> Option<Vec<Record>> {
     Some(records)
 }
 
-fn success_to_stored(ProgramSuccess { result, masked }: &ProgramSuccess) -> SuccessV1 {
+fn success_to_stored(ProgramSuccess { result, masked, .. }: &ProgramSuccess) -> SuccessV1 {
     (result.as_str().to_owned(), *masked)
 }
 
-fn success_from_stored((result, masked): SuccessV1) -> Option<ProgramSuccess> {
-    Some(ProgramSuccess { result: JsonText::new(result).ok()?, masked })
+fn success_from_stored((result, masked): SuccessV1, usage: Option<ResourceUsage>) -> Option<ProgramSuccess> {
+    Some(ProgramSuccess { result: JsonText::new(result).ok()?, masked, usage })
 }
 
 fn to_stored(attempt: &AttemptRef) -> AttemptV1 {

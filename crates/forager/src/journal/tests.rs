@@ -151,7 +151,8 @@ fn a_masked_result_is_journaled_in_records_that_version_0_1_1_can_read() {
 
 /// The records of an attempt with outputs, after its start.
 fn upload() -> Vec<Record> {
-    let (namespace, success) = (Namespace([4, 5]), ProgramSuccess { result: JsonText::null(), masked: true });
+    let (namespace, success) =
+        (Namespace([4, 5]), ProgramSuccess { result: JsonText::null(), masked: true, usage: None });
     let patterns = ["a", "b/*"].map(|pattern| FilePattern::new(pattern).expect("it is a pattern")).into();
     let key = ObjectKey { namespace, graph: GraphNo(1), node: NodeNo(2), index: 3, fence: Fence(1) };
     let outputs = Outputs { key, listing: ContentDigest([0x77; 32]), files: 6, bytes: 8 };

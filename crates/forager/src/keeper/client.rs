@@ -16,12 +16,13 @@ use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::{Interval, MissedTickBehavior, interval};
 
 use crate::attempt::{
-    AttemptEvent, AttemptEvents, Exit, ExitReport, ExitRules, Log, LogRequest, ResultLimit, Slice, Start, StartOptions,
-    StopCause, interpret_exit,
+    AttemptEvent, AttemptEvents, Exit, ExitReport, ExitRules, Log, LogRequest, Measurement, ResultLimit, Slice, Start,
+    StartOptions, StopCause, interpret_exit,
 };
+use crate::cgroup::AttemptGroup;
 use crate::config::OnMasked;
 use crate::keeper::protocol::{InventoryEntry, KeeperEvent, KeeperRequest};
-use crate::keeper::{Deadlines, KeeperKind};
+use crate::keeper::{Deadlines, KeeperError, KeeperKind};
 use crate::process::{Leftover, ProcessMark};
 
 pub(crate) use connection::{Connection, find, start};
@@ -51,9 +52,20 @@ pub(crate) struct Context {
     pub(crate) data: PathBuf,
     /// Whether the keeper and programs must not inherit the object store's credentials.
     pub(crate) hides_credentials: bool,
+    /// The cgroup that holds the groups of attempts.
+    pub(crate) cgroup: Option<PathBuf>,
     pub(crate) result_bytes: ResultLimit,
     /// The channel to the event loop.
     pub(crate) events: AttemptEvents,
+}
+
+impl Context {
+    /// Kills the processes of these attempts, which are all that a dead keeper had.
+    async fn kill_leftovers(&self, left: &[Leftover]) -> Result<(), KeeperError> {
+        let groups = OptionFuture::from(self.cgroup.as_deref().map(AttemptGroup::clear_all));
+        let (groups, trees) = tokio::join!(groups, self.keeper_kind.kill_leftovers(left, Some(&self.data)));
+        trees.and(groups.unwrap_or(Ok(())))
+    }
 }
 
 /// A cheap handle to the keeper client. Dropping all handles stops the client, but not the keeper.
@@ -96,6 +108,7 @@ impl KeeperClient {
             log_reads: BTreeMap::new(),
             next_log_read: 0,
             log_start: Log::default(),
+            measurement: None,
             pings,
             unanswered_pings: 0,
             context,
@@ -170,6 +183,8 @@ struct Client {
     next_log_read: u64,
     /// The beginning of a long log, buffered until the exit report with the rest of the log arrives.
     log_start: Log,
+    /// The measurement for the next exit report.
+    measurement: Option<Measurement>,
     pings: Interval,
     unanswered_pings: u32,
 }
@@ -234,7 +249,7 @@ impl Client {
         });
     }
 
-    async fn start(&mut self, (start, options): (Start, StartOptions), grace: Span) {
+    async fn start(&mut self, (start, mut options): (Start, StartOptions), grace: Span) {
         let attempt = start.attempt;
         if self.connection.is_none() {
             match connection::start(&self.context).await {
@@ -248,7 +263,18 @@ impl Client {
         let rules = options.rules.clone();
         let program = Program { mark: start.mark, grace, guarded: start.guarded, process: None, rules };
         let Some(connection) = &mut self.connection else { return };
-        let request = if options != StartOptions::default() {
+        let request = if let Some(allocation) = options.allocation.take() {
+            if !connection.inventory.level.supports_resources() {
+                return self.not_started(attempt, "the keeper is too old for `resources`".to_owned()).await;
+            }
+            KeeperRequest::StartAllocated {
+                start,
+                grace_ms: grace.0,
+                on_masked: options.on_masked,
+                options,
+                allocation,
+            }
+        } else if options != StartOptions::default() {
             let (grace_ms, on_masked) = (grace.0, options.on_masked);
             if !connection.inventory.level.supports_options(on_masked) {
                 return self.not_started(attempt, "the keeper is too old for this tool".to_owned()).await;
@@ -295,9 +321,9 @@ impl Client {
                 }
                 self.emit(attempt, AttemptEvent::Process(process)).await;
             }
-            KeeperEvent::Ended { attempt, ended } => self.program_ended(attempt, &ended).await,
+            KeeperEvent::Ended { attempt, ended } => self.program_ended(attempt, ended).await,
             KeeperEvent::EndedMasked { attempt, ended, on_masked } => {
-                self.program_ended(attempt, &ExitReport { masked: Some(on_masked), ..ended }).await;
+                self.program_ended(attempt, ExitReport { masked: Some(on_masked), ..ended }).await;
             }
             KeeperEvent::Log { request, text } => {
                 self.reply(request, text.map(|bytes| Slice { start: 0, total: bytes.len() as u64, bytes })).await;
@@ -307,7 +333,9 @@ impl Client {
                 self.emit(attempt, AttemptEvent::Checkpoint(log)).await;
             }
             KeeperEvent::LogStart(log) => self.log_start = log,
+            KeeperEvent::Measured(measurement) => self.measurement = Some(measurement),
             KeeperEvent::Pong
+            | KeeperEvent::Allocated { .. }
             | KeeperEvent::Rules { .. }
             | KeeperEvent::Level(_)
             | KeeperEvent::Grace { .. }
@@ -316,15 +344,17 @@ impl Client {
         }
     }
 
-    async fn program_ended(&mut self, attempt: AttemptRef, ended: &ExitReport) {
+    async fn program_ended(&mut self, attempt: AttemptRef, ended: ExitReport) {
+        let ended = ended.measured(self.measurement.take());
         let rules = self.programs.remove(&attempt).map(|program| program.rules).unwrap_or_default();
-        self.ended(attempt, ended, &rules).await;
+        self.ended(attempt, &ended, &rules).await;
     }
 
     async fn ended(&mut self, attempt: AttemptRef, ended: &ExitReport, rules: &ExitRules) {
         let mut log = std::mem::take(&mut self.log_start);
         let end = interpret_exit(ended, rules, self.context.result_bytes.bytes(), &mut log);
-        self.emit(attempt, AttemptEvent::Ended { end, log, masked: ended.masked.is_some() }).await;
+        let usage = ended.measurement.map(Measurement::usage);
+        self.emit(attempt, AttemptEvent::Ended { end, log, masked: ended.masked.is_some(), usage }).await;
     }
 
     /// Answers a pending log request.
@@ -354,12 +384,12 @@ impl Client {
         if let Some(connection) = self.connection.take() {
             connection.kill().await;
         }
-        self.log_start = Log::default();
+        (self.log_start, self.measurement) = (Log::default(), None);
         let programs = std::mem::take(&mut self.programs);
         tracing::warn!(programs = programs.len(), "the keeper exited; its attempts are interrupted");
         let left = programs.values().map(|program| Leftover { mark: program.mark, program: program.process });
         let left: Vec<Leftover> = left.collect();
-        while let Err(error) = self.context.keeper_kind.kill_leftovers(&left, Some(&self.context.data)).await {
+        while let Err(error) = self.context.kill_leftovers(&left).await {
             tracing::error!(%error, "interrupted attempts may still be running; retrying");
             tokio::time::sleep(PING_INTERVAL).await;
         }

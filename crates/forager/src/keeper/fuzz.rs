@@ -50,12 +50,15 @@ fn fuzz<T: Serialize + DeserializeOwned + PartialEq + Debug>(name: &'static str,
 
 #[test]
 fn fuzzed_keeper_requests_are_refused_or_round_trip() {
-    fuzz::<KeeperRequest>("keeper_requests", &[&golden::REQUESTS[..], &[golden::START_WITH_OPTIONS]].concat());
+    fuzz::<KeeperRequest>(
+        "keeper_requests",
+        &[&golden::REQUESTS[..], &[golden::START_WITH_OPTIONS, golden::START_ALLOCATED]].concat(),
+    );
 }
 
 #[test]
 fn fuzzed_keeper_events_are_refused_or_round_trip() {
-    fuzz::<KeeperEvent>("keeper_events", &[&golden::EVENTS[..], &[golden::RULES]].concat());
+    fuzz::<KeeperEvent>("keeper_events", &[&golden::EVENTS[..], &[golden::RULES], &golden::RESOURCE_EVENTS].concat());
 }
 
 #[test]

@@ -4,10 +4,14 @@
 use std::ffi::{CStr, CString};
 use std::path::PathBuf;
 
+use antfarm_model::ResourceUsage;
 use antfarm_protocol::AttemptRef;
 use serde::{Deserialize, Serialize};
 
-use crate::attempt::{Exit, ExitReport, ExitRules, Log, Slice, Start, StartOptions, StopCause};
+use crate::attempt::{
+    Allocation, Exit, ExitReport, ExitRules, Log, Measurement, Slice, Start, StartOptions, StopCause,
+};
+use crate::cgroup::AttemptGroup;
 use crate::config::OnMasked;
 use crate::keeper::Deadlines;
 use crate::keeper_level::KeeperLevel;
@@ -63,6 +67,14 @@ pub(crate) enum KeeperRequest {
     StartWithOptions { start: Start, grace_ms: u64, options: StartOptions },
     /// Starts a program with options, including [`StartOptions::on_masked`]. Needs keeper protocol level 3.
     StartWithMasking { start: Start, grace_ms: u64, options: StartOptions, on_masked: OnMasked },
+    /// Starts a program with options, including [`StartOptions::allocation`]. Needs keeper protocol level 4.
+    StartAllocated {
+        start: Start,
+        grace_ms: u64,
+        options: StartOptions,
+        on_masked: OnMasked,
+        allocation: Box<Allocation>,
+    },
 }
 
 /// A message from a keeper to the connected forager.
@@ -116,6 +128,10 @@ pub(crate) enum KeeperEvent {
     /// Replaces `Ended` if masking changed the program's output, and carries [`ExitReport::masked`]. Needs keeper
     /// protocol level 3.
     EndedMasked { attempt: AttemptRef, ended: ExitReport, on_masked: OnMasked },
+    /// The resources of a running attempt, sent before `Attached`. Needs keeper protocol level 4.
+    Allocated { attempt: AttemptRef, allocation: Box<Allocation> },
+    /// The [`ExitReport::measurement`] of the attempt whose end follows. Needs keeper protocol level 4.
+    Measured(Measurement),
 }
 
 /// A running or unacknowledged attempt, as the keeper lists it for a newly connected forager.
@@ -135,7 +151,7 @@ pub(crate) struct InventoryEntry {
 /// A request from a keeper to a sentry.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum SentryRequest {
-    /// Starts a program. This is the first message for each attempt.
+    /// Starts a program.
     Start {
         /// The program and its arguments.
         command: Vec<String>,
@@ -152,6 +168,8 @@ pub(crate) enum SentryRequest {
     },
     /// Updates the running program's SIGTERM and SIGKILL deadlines.
     Deadlines(Deadlines),
+    /// Names the cgroup for the program of the `Start` that follows.
+    Group(AttemptGroup),
 }
 
 /// A message from a sentry to its keeper.
@@ -165,6 +183,8 @@ pub(crate) enum SentryEvent {
         /// Whether the sentry stopped the program.
         stopped: bool,
     },
+    /// Replaces `Ended` if the program was started, and adds what the reaped processes used.
+    Reaped { exit: Exit, stopped: bool, usage: ResourceUsage },
 }
 
 #[cfg(test)]
@@ -201,6 +221,17 @@ mod tests {
         ExitRules { output: antfarm_model::OutputFormat::Lines, no_retry_exit_codes: vec![2], is_shell: true }
     }
 
+    fn allocation() -> Allocation {
+        Allocation {
+            millicpus: Some(5),
+            memory_bytes: Some(6),
+            gpus: vec!["0".into()],
+            named: vec![(antfarm_model::Name::new("n").expect("a name"), 7)],
+            is_enforced: true,
+            cgroup: Some("/c".into()),
+        }
+    }
+
     fn deadlines() -> Deadlines {
         Deadlines { stop_at: Duration::from_nanos(5), kill_at: Duration::from_nanos(6) }
     }
@@ -225,6 +256,7 @@ mod tests {
             secret_variables: vec!["b".into()],
             rules: rules(),
             on_masked: OnMasked::Warn,
+            allocation: None,
         };
         check(
             &[KeeperRequest::StartWithMasking {
@@ -235,6 +267,14 @@ mod tests {
             }],
             &["20000000010b010203040a01010161010162016301640b0c01022f770101620201040101"],
         );
+        let allocated = KeeperRequest::StartAllocated {
+            start: start.clone(),
+            grace_ms: 12,
+            options: options.clone(),
+            on_masked: OnMasked::Fail,
+            allocation: Box::new(allocation()),
+        };
+        check(&[allocated], &[golden::START_ALLOCATED]);
         check(
             &[KeeperRequest::StartWithOptions { start: start.clone(), grace_ms: 12, options }],
             &[golden::START_WITH_OPTIONS],
@@ -257,8 +297,7 @@ mod tests {
     fn keeper_messages_match_their_golden_bytes() {
         let entry =
             InventoryEntry { attempt: attempt(), mark: 10, guarded: true, program: Some(program()), has_ended: false };
-        let ended =
-            |exit| ExitReport { exit, stopped: None, output: vec![1], too_large: false, log: vec![2], masked: None };
+        let ended = |exit| ExitReport { output: vec![1], log: vec![2], ..ExitReport::without_output(exit, None) };
         let stopped = ExitReport { stopped: Some(StopCause::Interrupted), too_large: true, ..ended(Exit::Unknown) };
         let events = [
             KeeperEvent::Holding(entry),
@@ -284,6 +323,13 @@ mod tests {
             ],
             &["03000000010602", "070000000107010203040c"],
         );
+    }
+
+    #[test]
+    fn resource_events_match_their_golden_bytes() {
+        let measurement = Measurement { cpu_ms: 1, run_ms: 2, peak_memory_bytes: 4, killed_at_bytes: Some(3) };
+        let allocated = KeeperEvent::Allocated { attempt: attempt(), allocation: Box::new(allocation()) };
+        check(&[allocated, KeeperEvent::Measured(measurement)], &golden::RESOURCE_EVENTS);
     }
 
     #[test]
@@ -319,6 +365,12 @@ mod tests {
 pub(super) mod golden {
     pub(in crate::keeper) const START_WITH_OPTIONS: &str =
         "1f000000010a010203040a01010161010162016301640b0c01022f7701016202010401";
+
+    pub(in crate::keeper) const START_ALLOCATED: &str =
+        "30000000010c010203040a01010161010162016301640b0c01022f7701016202010401010105010601013001016e070101022f63";
+
+    pub(in crate::keeper) const RESOURCE_EVENTS: [&str; 2] =
+        ["16000000010d010203040105010601013001016e070101022f63", "07000000010e0102040103"];
 
     pub(in crate::keeper) const RULES: &str = "0a000000010b0102030402010401";
 

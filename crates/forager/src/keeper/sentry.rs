@@ -18,6 +18,7 @@ use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::process::{Pid, PidfdFlags, Signal, getpid, kill_process_group, pidfd_open, set_child_subreaper, setsid};
 
 use crate::attempt::Exit;
+use crate::cgroup::{self, AttemptGroup};
 use crate::keeper::descriptors::Control;
 use crate::keeper::frame::{FrameBuffer, encode};
 use crate::keeper::protocol::{SentryEvent, SentryRequest};
@@ -52,34 +53,43 @@ pub fn run_sentry() -> io::Result<()> {
     // The loop ends when the keeper exits or closes the connection.
     while let Some((program, guarded, deadlines)) = next(&mut control, &mut frames)? {
         control.set_blocking(false);
-        let (exit, stopped) = if SystemClocks::boot_time() >= deadlines.stop_at {
-            (Exit::NotStarted("the lease expired before the program started".to_owned()), true)
+        // A program starts in its parent's cgroup, so the sentry enters the attempt's group for the start.
+        let group = program.group.clone();
+        let home = group.as_ref().map(AttemptGroup::enter).transpose().map_err(|error| error.to_string());
+        let began = SystemClocks::boot_time();
+        let stopped = began >= deadlines.stop_at;
+        let spawned = if stopped {
+            Err("the lease expired before the program started".to_owned())
         } else {
-            match setup.clone().and_then(|()| oom_score.raised(|| program.spawn())) {
-                Ok(program) => supervise(program, &mut control, &mut frames, &timer, guarded, deadlines),
-                Err(message) => (Exit::NotStarted(message), false),
+            home.clone().and(setup.clone()).and_then(|()| oom_score.raised(|| program.spawn()))
+        };
+        if let Ok(Some(home)) = home {
+            cgroup::enter(&home)?;
+        }
+        let report = match spawned {
+            Ok(program) => {
+                let (control, frames, timer) = (&mut control, &mut frames, &timer);
+                let suspension = Suspension::since(SystemClocks::boot_time(), SystemClocks::monotonic());
+                let is_start_reported = false;
+                Supervisor {
+                    control,
+                    frames,
+                    program,
+                    timer,
+                    guarded,
+                    deadlines,
+                    is_start_reported,
+                    stopped,
+                    suspension,
+                }
+                .run(group.as_ref(), began)
             }
+            Err(message) => SentryEvent::Ended { exit: Exit::NotStarted(message), stopped },
         };
         control.set_blocking(true);
-        send(&mut control, &SentryEvent::Ended { exit, stopped })?;
+        send(&mut control, &report)?;
     }
     Ok(())
-}
-
-/// Supervises a started program until none of its processes remains. Returns the exit status, and whether the sentry
-/// stopped the program. It returns no error, because that would leave the program unsupervised.
-fn supervise(
-    program: Pid,
-    control: &mut Control,
-    frames: &mut FrameBuffer,
-    timer: &Timer,
-    guarded: bool,
-    deadlines: Deadlines,
-) -> (Exit, bool) {
-    let suspension = Suspension::since(SystemClocks::boot_time(), SystemClocks::monotonic());
-    let is_start_reported = false;
-    Supervisor { control, frames, program, timer, guarded, deadlines, is_start_reported, stopped: false, suspension }
-        .run()
 }
 
 /// Calls `setsid`, so that signals to the keeper's process group do not reach the sentry, and makes the sentry a child
@@ -93,13 +103,15 @@ fn become_subreaper() -> Result<(), String> {
 /// Reads the next start request, and returns the program, whether it is guarded, and its deadlines. Late deadline
 /// updates for the previous program are ignored.
 fn next(control: &mut Control, frames: &mut FrameBuffer) -> io::Result<Option<(Program, bool, Deadlines)>> {
+    let mut group = None;
     loop {
         match frames.next().map_err(io::Error::other)? {
             Some(SentryRequest::Start { command, environment, dir, input, guarded, deadlines }) => {
                 let pipes = control.descriptors().ok_or(io::ErrorKind::InvalidData)?;
-                return Ok(Some((Program { command, environment, dir, input, pipes }, guarded, deadlines)));
+                return Ok(Some((Program { command, environment, dir, input, pipes, group }, guarded, deadlines)));
             }
             Some(SentryRequest::Deadlines(_)) => {}
+            Some(SentryRequest::Group(next)) => group = Some(next),
             None if frames.fill(control)? => {}
             None => return Ok(None),
         }
@@ -126,7 +138,8 @@ struct Supervisor<'a> {
 
 impl Supervisor<'_> {
     /// Waits for the program to exit, or kills it at its deadline. Then kills and reaps all its descendants.
-    fn run(mut self) -> (Exit, bool) {
+    /// It returns no error, because that would leave the program unsupervised.
+    fn run(mut self, group: Option<&AttemptGroup>, began: Duration) -> SentryEvent {
         let mut children = Children::of(self.program);
         // Without a pidfd the sentry cannot wait for the program, so the program is killed at once.
         if let Ok(ended) = pidfd_open(self.program, PidfdFlags::empty()) {
@@ -141,10 +154,14 @@ impl Supervisor<'_> {
         let own = getpid().as_raw_nonzero().get().cast_unsigned();
         let mut backoff = Backoff::new();
         while !children.reap() {
+            if let Some(group) = group {
+                group.kill();
+            }
             let _ = kill_descendants(own); // only `reap` ends this loop, so a failure is retried
             let _ = poll(&mut [], Some(&timespec(backoff.next()))); // a signal only shortens the sleep
         }
-        (children.exit(), self.stopped)
+        let usage = children.usage(SystemClocks::boot_time().saturating_sub(began));
+        SentryEvent::Reaped { exit: children.exit(), stopped: self.stopped, usage }
     }
 
     /// Waits until the program has exited, or its kill deadline has passed.
@@ -210,7 +227,7 @@ impl Supervisor<'_> {
                 Ok(Some(SentryRequest::Deadlines(deadlines))) => {
                     self.deadlines = if self.stopped { self.deadlines.earliest(deadlines) } else { deadlines }
                 }
-                Ok(Some(SentryRequest::Start { .. }) | None) => return,
+                Ok(Some(SentryRequest::Start { .. } | SentryRequest::Group(_)) | None) => return,
                 Err(_) => return self.deadlines = Deadlines::PAST,
             }
         }

@@ -24,6 +24,7 @@ use rustix::process::{getpid, set_child_subreaper, setsid};
 use tokio::sync::mpsc;
 
 use crate::attempt::{ExitReport, ExitRules, Start, StartOptions, StopCause};
+use crate::cgroup::AttemptGroup;
 use crate::keeper::channel::Channel;
 use crate::keeper::command::SentryMark;
 use crate::keeper::protocol::{Environment, KeeperEvent, KeeperRequest, LEVEL_VARIABLE};
@@ -229,6 +230,12 @@ impl Server {
                 send(&mut forager, &KeeperEvent::Rules { attempt: *attempt, rules: entry.rules.clone() });
             }
         }
+        for (attempt, entry) in self.attempts.iter().filter(|(_, entry)| entry.is_running()) {
+            if let Some(allocation) = entry.allocation.clone().filter(|_| level.supports_resources()) {
+                entry.restore_limits();
+                send(&mut forager, &KeeperEvent::Allocated { attempt: *attempt, allocation });
+            }
+        }
         self.environment = environment.into();
         let inventory =
             self.attempts.iter().map(|(attempt, entry)| KeeperEvent::Holding(entry.inventory_entry(*attempt)));
@@ -251,6 +258,12 @@ impl Server {
             KeeperRequest::StartWithOptions { start, grace_ms, options } => self.start(start, options, Span(grace_ms)),
             KeeperRequest::StartWithMasking { start, grace_ms, options, on_masked } => {
                 self.start(start, StartOptions { on_masked, ..options }, Span(grace_ms));
+            }
+            KeeperRequest::StartAllocated { mut start, grace_ms, options, on_masked, allocation } => {
+                let is_inherited =
+                    |name: &str| self.environment.iter().any(|(set, _)| set.as_bytes() == name.as_bytes());
+                allocation.export(&mut start.environment, is_inherited);
+                self.start(start, StartOptions { on_masked, allocation: Some(allocation), ..options }, Span(grace_ms));
             }
             KeeperRequest::Stop { attempt, grace_ms, cause } => {
                 let deadlines = Deadlines::within(Duration::from_millis(grace_ms), self.env.boot_time());
@@ -291,7 +304,7 @@ impl Server {
         if self.attempts.contains_key(&attempt) {
             return;
         }
-        let entry = Attempt::new(&start, options.rules.clone(), grace, self.lease, self.env.monotonic());
+        let entry = Attempt::new(&start, &options, grace, self.lease, self.env.monotonic());
         self.attempts.insert(attempt, entry);
         if self.attempts.len() > MAX_ATTEMPTS {
             let reason = "the keeper holds too many attempts".to_owned();
@@ -323,6 +336,7 @@ impl Server {
                     reports,
                     log: entry.log.clone(),
                     deadlines,
+                    group: options.allocation.as_ref().and_then(|allocation| AttemptGroup::of(allocation, start.mark)),
                     options,
                 };
                 if let Some(work) = self.idle_sentries.offer((start, context)) {
@@ -330,7 +344,8 @@ impl Server {
                 }
             }
             Backend::Simulated(simulator) => {
-                self.env.spawn(simulator::supervise(start, Arc::clone(simulator), env, reports, deadlines));
+                let limit = options.allocation.and_then(|allocation| allocation.memory_limit());
+                self.env.spawn(simulator::supervise(start, limit, Arc::clone(simulator), env, reports, deadlines));
             }
         }
     }

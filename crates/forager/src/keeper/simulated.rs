@@ -4,8 +4,10 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::pin::Pin;
 use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
 
 use antfarm_env::{Env, Stream};
+use antfarm_model::ResourceUsage;
 use tokio::sync::{mpsc, watch};
 
 use crate::keeper::server::run_simulated_keeper;
@@ -23,6 +25,12 @@ pub trait ProgramSimulator: Send + Sync + 'static {
 
     /// Runs a program to completion. Dropping the future kills it.
     fn run(&self, call: ProgramCall) -> Pin<Box<dyn Future<Output = ProgramEnd> + Send>>;
+
+    /// What a program has used when it exits or is stopped after `_run_time`. If it has a memory limit, `out_of_memory`
+    /// replaces its exit with a kill at that limit.
+    fn usage(&self, _call: &ProgramCall, _run_time: Duration) -> Option<ResourceUsage> {
+        None
+    }
 }
 
 /// The inputs of a simulated program.

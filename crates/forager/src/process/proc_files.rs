@@ -62,7 +62,7 @@ pub(super) fn has_child_lists() -> io::Result<bool> {
 /// The kernel's list of a process's children, including those that `hidepid` hides. Empty without [`has_child_lists`].
 ///
 /// The list can skip a child while another is being reaped, so it supplements a scan and does not replace it.
-pub(super) fn listed_children(parent: u32) -> io::Result<Vec<u32>> {
+pub(crate) fn listed_children(parent: u32) -> io::Result<Vec<u32>> {
     let mut children = Vec::new();
     for thread in threads(parent)? {
         let path = format!("/proc/{parent}/task/{thread}/children");
@@ -102,7 +102,7 @@ pub(super) fn processes() -> io::Result<Vec<u32>> {
     if ids.is_empty() { Err(io::Error::other("/proc is not mounted")) } else { Ok(ids) }
 }
 
-fn threads(id: u32) -> io::Result<Vec<u32>> {
+pub(super) fn threads(id: u32) -> io::Result<Vec<u32>> {
     Ok(none_if_exited(numbered_entries(&format!("/proc/{id}/task")))?.unwrap_or_default())
 }
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::io;
 
-use crate::process::proc_files::{listed_children, processes, status};
+use crate::process::proc_files::{has_child_lists, listed_children, processes, status};
 use crate::process::{PinnedProcess, sum_all};
 
 /// Kills the descendants of `root`, and returns how many were running. If the scan fails, it still kills the
@@ -32,6 +32,20 @@ pub(crate) fn kill_descendants(root: u32) -> io::Result<usize> {
 pub(crate) fn children(parent: u32) -> io::Result<Vec<u32>> {
     let (parents, complete) = scan(parent);
     complete.map(|()| parents.into_iter().filter(|(_, of)| *of == parent).map(|(id, _)| id).collect())
+}
+
+/// Maps the descendants of `root` to their parents. This can miss some, and so serves only to measure them.
+pub(super) fn descendants(root: u32) -> BTreeMap<u32, u32> {
+    let scanned = matches!(has_child_lists(), Ok(false)).then(|| scan(root).0);
+    let (mut found, mut pending) = (BTreeMap::new(), vec![root]);
+    while let Some(parent) = pending.pop() {
+        let children = match &scanned {
+            Some(parents) => parents.iter().filter(|(_, of)| **of == parent).map(|(id, _)| *id).collect(),
+            None => listed_children(parent).unwrap_or_default(),
+        };
+        pending.extend(children.into_iter().filter(|child| found.insert(*child, parent).is_none()));
+    }
+    found
 }
 
 /// Maps every visible process and every child of `root` to its parent. With an error, the map is incomplete.

@@ -79,6 +79,7 @@ impl Harness {
             keeper_kind: KeeperCommand { program: antfarm_testkit::binary().to_owned(), exit_with }.into(),
             data: data.clone(),
             hides_credentials: false,
+            cgroup: None,
             result_bytes: ResultLimit::new(1_000),
             events: events.clone(),
         };
@@ -95,6 +96,7 @@ impl Harness {
             grace: antfarm_model::Span(0),
             key: None,
             directory: None,
+            allocation: None,
             mark: self.runner.context.env.random(),
         };
         RunningAttempt { run: self.runner.start(tool, job), harness: self }

@@ -55,8 +55,8 @@ pub(crate) struct Context {
     pub(crate) retry_now: Notify,
     /// The highest protocol level to offer.
     pub(crate) level: ProtocolLevel,
-    /// The message with the forager's labels, which every session sends first. `None` if there are no labels.
-    pub(crate) labels: Option<Extension>,
+    /// The forager's labels and capacity, which every session sends first.
+    pub(crate) announcements: Vec<Extension>,
     /// The goodbye message, which every session sends last. It is set when the forager stops cleanly.
     pub(crate) goodbye: OnceLock<Goodbye>,
     /// The unique id of the last refused cluster that has the same name as this forager's.

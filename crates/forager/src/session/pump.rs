@@ -4,7 +4,9 @@ use std::convert::Infallible;
 use std::time::Duration;
 
 use antfarm_model::ProtocolLevel;
-use antfarm_protocol::{Codec, DecodeError, EncodeError, Extension, ForagerMessage, Frame, MAX_MESSAGES};
+use antfarm_protocol::{
+    AttemptUsages, Codec, DecodeError, EncodeError, Extension, ForagerMessage, Frame, MAX_MESSAGES,
+};
 use futures_util::stream::{SplitSink, SplitStream};
 use futures_util::{SinkExt, StreamExt};
 use tokio::sync::mpsc;
@@ -123,8 +125,8 @@ async fn send(
     Pump { level, watchdog, context, .. }: Pump<'_>,
 ) -> Result<Infallible, CloseReason> {
     let (mut queued, mut messages) = (Vec::new(), Vec::new());
-    if let Some(labels) = context.labels.as_ref().filter(|labels| labels.since() <= level) {
-        sink.send(Message::text(labels.encode())).await?;
+    for announcement in context.announcements.iter().filter(|announcement| announcement.since() <= level) {
+        sink.send(Message::text(announcement.encode())).await?;
     }
     loop {
         let encoded = tokio::select! {
@@ -172,14 +174,32 @@ fn encode(
     frame_bytes: usize,
 ) -> Result<Vec<Frame>, EncodeError> {
     let (mut frames, mut encoded) = (Vec::new(), messages.len());
+    // A leader may ignore what precedes a hello, so no usage overtakes one.
+    let is_hello = |queued: &Queued| matches!(queued.message, ForagerMessage::Hello(_));
+    let mut usages = queued.split(is_hello).map(|run| usage_frames(run, level)).collect::<Vec<_>>().into_iter();
+    frames.extend(usages.next().unwrap_or_default());
     for next in queued.drain(..) {
+        let following = if is_hello(&next) { usages.next().unwrap_or_default() } else { Vec::new() };
         if let Some(extension) = next.as_extension().filter(|extension| extension.since() <= level) {
             frames.extend(Codec::Binary.encode_small(&messages[encoded..], frame_bytes)?);
             frames.push(Frame::Text(extension.encode()));
             encoded = messages.len() + 1;
         }
         messages.push(next.message);
+        if !following.is_empty() {
+            frames.extend(Codec::Binary.encode_small(&messages[encoded..], frame_bytes)?);
+            frames.extend(following);
+            encoded = messages.len();
+        }
     }
     frames.extend(Codec::Binary.encode_small(&messages[encoded..], frame_bytes)?);
     Ok(frames)
+}
+
+/// The `task.usage` frames that precede these messages.
+fn usage_frames(queued: &[Queued], level: ProtocolLevel) -> Vec<Frame> {
+    let usages: Vec<_> = queued.iter().filter_map(|queued| queued.usage.as_deref().copied()).collect();
+    let batches = usages.chunks(AttemptUsages::MAX_USAGES);
+    let batches = batches.map(|usages| Extension::Usage(AttemptUsages { usages: usages.to_vec() }));
+    batches.filter(|batch| batch.since() <= level).map(|batch| Frame::Text(batch.encode())).collect()
 }

@@ -10,6 +10,7 @@ mod files;
 mod journal;
 mod leases;
 mod queen;
+mod resources;
 mod sentries;
 mod sessions;
 mod shutdown;

@@ -57,7 +57,7 @@ impl Run {
 
 async fn serve(
     args: &DaemonArgs,
-    config: (ForagerConfig, ForagerOptions),
+    mut config: (ForagerConfig, ForagerOptions),
     keeper: KeeperCommand,
     orphaned: Orphaned,
 ) -> anyhow::Result<Exit> {
@@ -65,6 +65,7 @@ async fn serve(
     let running = config.0.clone();
     let disk: Arc<dyn Disk> = Arc::new(SystemDisk);
     let (env, net) = (Env::new(SystemEnvironment::current()), Net::new(TcpNetwork));
+    config.1.fit_to_machine(&env, &running.name).context("cannot use `enforcement = \"cgroup\"`")?;
     let host = Host::this(keeper).context("cannot read this machine's boot id")?;
     let forager = antfarm_forager::Forager::start_with_options(env, disk, net, host, config)
         .await

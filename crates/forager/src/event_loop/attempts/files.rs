@@ -113,7 +113,7 @@ impl Attempts {
         let Some(upload) = self.table.find(&attempt).and_then(|running| running.upload.as_ref()) else { return Ok(()) };
         let report = match result {
             Ok(outputs) => Report::stored(attempt, upload.success.clone(), outputs),
-            Err(outcome) => Report::result(attempt, outcome),
+            Err(outcome) => Report::result(attempt, outcome).with_usage(upload.success.usage),
         };
         self.close_running(report, cluster)
     }
@@ -133,6 +133,7 @@ impl Attempts {
         if reason == CancelReason::Timeout || (is_irrevocable && is_lost) {
             return Ok(());
         }
-        self.close_running(Report::cancelled(attempt, true), cluster)
+        let usage = self.table.find(&attempt).and_then(|running| running.upload.as_ref()?.success.usage);
+        self.close_running(Report::cancelled(attempt, true).with_usage(usage), cluster)
     }
 }

@@ -14,7 +14,7 @@ use tokio::net::UnixStream;
 use tokio::process::Child;
 
 use super::Context;
-use crate::attempt::ExitRules;
+use crate::attempt::{Allocation, ExitRules};
 use crate::keeper::address::{self, create_private_dir};
 use crate::keeper::channel::Channel;
 use crate::keeper::environment;
@@ -52,6 +52,7 @@ pub(crate) struct Inventory {
     pub(crate) level: KeeperLevel,
     pub(crate) graces: BTreeMap<AttemptRef, Span>,
     pub(crate) rules: BTreeMap<AttemptRef, ExitRules>,
+    pub(crate) allocations: BTreeMap<AttemptRef, Allocation>,
     /// The keeper's attempts at the time of attaching.
     pub(crate) attempts: Vec<InventoryEntry>,
     /// The last lease deadlines that the keeper received.
@@ -63,6 +64,7 @@ impl Inventory {
         level: KeeperLevel::FIRST,
         graces: BTreeMap::new(),
         rules: BTreeMap::new(),
+        allocations: BTreeMap::new(),
         attempts: Vec::new(),
         lease: Deadlines::PAST,
     };
@@ -275,6 +277,7 @@ async fn read_inventory(channel: &mut Channel<KeeperEvent>) -> Option<Inventory>
             KeeperEvent::Level(level) => inventory.level = level,
             KeeperEvent::Grace { attempt, grace_ms } => drop(inventory.graces.insert(attempt, Span(grace_ms))),
             KeeperEvent::Rules { attempt, rules } => drop(inventory.rules.insert(attempt, rules)),
+            KeeperEvent::Allocated { attempt, allocation } => drop(inventory.allocations.insert(attempt, *allocation)),
             KeeperEvent::Attached { lease } => return Some(Inventory { lease, ..inventory }),
             KeeperEvent::Started { .. }
             | KeeperEvent::Ended { .. }
@@ -283,6 +286,7 @@ async fn read_inventory(channel: &mut Channel<KeeperEvent>) -> Option<Inventory>
             | KeeperEvent::LogSlice { .. }
             | KeeperEvent::LogCheckpoint { .. }
             | KeeperEvent::LogStart(_)
+            | KeeperEvent::Measured(_)
             | KeeperEvent::Pong => {}
         }
     }

@@ -13,6 +13,7 @@ use std::process::Command;
 use rustix::fs::{MemfdFlags, memfd_create};
 use rustix::process::Pid;
 
+use crate::cgroup::AttemptGroup;
 use crate::keeper::descriptors::DESCRIPTORS;
 use crate::keeper::protocol::Environment;
 
@@ -24,6 +25,7 @@ pub(super) struct Program {
     pub(super) input: String,
     /// The pipes for the program's standard output and standard error.
     pub(super) pipes: [OwnedFd; DESCRIPTORS],
+    pub(super) group: Option<AttemptGroup>,
 }
 
 impl Program {

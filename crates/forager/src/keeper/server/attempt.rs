@@ -7,7 +7,8 @@ use antfarm_protocol::AttemptRef;
 use tokio::sync::watch;
 
 use super::logs::Checkpoint;
-use crate::attempt::{ExitReport, ExitRules, Log, Start, StopCause};
+use crate::attempt::{Allocation, ExitReport, ExitRules, Log, Start, StartOptions, StopCause};
+use crate::cgroup::AttemptGroup;
 use crate::keeper::Deadlines;
 use crate::keeper::protocol::InventoryEntry;
 use crate::process::ProcessMark;
@@ -19,6 +20,8 @@ pub(super) struct Attempt {
     pub(super) grace: Span,
     /// How to interpret the program's exit. Kept for the next forager that attaches.
     pub(super) rules: ExitRules,
+    /// The attempt's resources. Also kept for the next forager.
+    pub(super) allocation: Option<Box<Allocation>>,
     /// When the keeper received the attempt, on the monotonic clock.
     pub(super) received_at: Duration,
     pub(super) program: Option<ProcessMark>,
@@ -57,19 +60,35 @@ impl StopSchedule {
 }
 
 impl Attempt {
-    pub(super) fn new(start: &Start, rules: ExitRules, grace: Span, lease: Deadlines, received_at: Duration) -> Self {
+    pub(super) fn new(
+        start: &Start,
+        options: &StartOptions,
+        grace: Span,
+        lease: Deadlines,
+        received_at: Duration,
+    ) -> Self {
         let lease = if start.guarded { lease.extended(grace.to_std()) } else { Deadlines::NEVER };
         Self {
             mark: start.mark,
             guarded: start.guarded,
             grace,
-            rules,
+            rules: options.rules.clone(),
+            allocation: options.allocation.clone(),
             received_at,
             program: None,
             log: watch::Sender::default(),
             checkpoint: Checkpoint::new(received_at),
             ended: None,
             schedule: watch::Sender::new(StopSchedule { lease, stop: Deadlines::NEVER, cause: None }),
+        }
+    }
+
+    /// Sets the limits of the attempt's cgroup again, which a restart of the forager's unit has removed.
+    pub(super) fn restore_limits(&self) {
+        if let Some(allocation) = &self.allocation
+            && let Some(Err(error)) = AttemptGroup::of(allocation, self.mark).map(|group| group.limit(allocation))
+        {
+            tracing::warn!(%error, "cannot restore the limits of a cgroup; its memory is still watched");
         }
     }
 

@@ -52,6 +52,8 @@ impl Attempt {
             Some(on_masked) if level.reports_masking() => KeeperEvent::EndedMasked { attempt, ended, on_masked },
             Some(_) | None => KeeperEvent::Ended { attempt, ended },
         });
-        start.into_iter().chain(end)
+        let measurement =
+            self.ended.as_ref().and_then(|ended| ended.measurement).filter(|_| level.supports_resources());
+        start.into_iter().chain(measurement.map(KeeperEvent::Measured)).chain(end)
     }
 }

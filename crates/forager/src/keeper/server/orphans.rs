@@ -23,6 +23,10 @@ impl Sentries {
         self.lock().insert(id);
     }
 
+    pub(super) fn count(&self) -> u32 {
+        u32::try_from(self.lock().len()).unwrap_or(u32::MAX)
+    }
+
     pub(super) fn remove(&self, id: u32) {
         self.lock().remove(&id);
     }

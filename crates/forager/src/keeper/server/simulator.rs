@@ -8,7 +8,7 @@ use tokio::sync::{mpsc, watch};
 
 use super::attempt::StopSchedule;
 use super::supervisor::Report;
-use crate::attempt::{Exit, ExitReport, Start};
+use crate::attempt::{Exit, ExitReport, Measurement, Start};
 use crate::keeper::simulated::{ProgramCall, ProgramEnd, ProgramSimulator};
 use crate::process::ProcessMark;
 
@@ -18,6 +18,7 @@ const SIGTERM: i32 = 15;
 /// Runs a simulated program, and reports its start and end to the keeper server.
 pub(super) async fn supervise(
     start: Start,
+    memory_limit: Option<u64>,
     simulator: Arc<dyn ProgramSimulator>,
     env: Env,
     reports: mpsc::Sender<(AttemptRef, Report)>,
@@ -28,7 +29,8 @@ pub(super) async fn supervise(
     let program = ProcessMark { id: 0, started_ticks: start.mark };
     let _ = reports.send((attempt, Report::Started(program))).await; // the keeper may have exited
     let environment = start.environment.into_iter().collect();
-    let mut run = simulator.run(ProgramCall { command: start.command, environment, input: start.input });
+    let (call, began) = (ProgramCall { command: start.command, environment, input: start.input }, env.monotonic());
+    let mut run = simulator.run(call.clone());
     let ended = loop {
         let schedule = *deadlines.borrow_and_update();
         let stop_in = schedule.deadlines().stop_at.saturating_sub(env.boot_time());
@@ -47,5 +49,12 @@ pub(super) async fn supervise(
         }
     };
     drop(run);
+    let usage = simulator.usage(&call, env.monotonic().saturating_sub(began));
+    let ended = ended.measured(usage.map(|usage| Measurement {
+        cpu_ms: usage.cpu_ms,
+        run_ms: usage.run_ms,
+        peak_memory_bytes: usage.peak_memory_bytes,
+        killed_at_bytes: memory_limit.filter(|_| usage.out_of_memory),
+    }));
     let _ = reports.send((attempt, Report::Ended(ended))).await; // the keeper may have exited
 }

@@ -2,6 +2,7 @@
 
 mod kill_deadline;
 mod mask;
+mod meter;
 mod pipes;
 
 use std::convert::Infallible;
@@ -14,7 +15,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use antfarm_env::Env;
-use antfarm_model::OutputFormat;
+use antfarm_model::{OutputFormat, ResourceUsage};
 use antfarm_protocol::AttemptRef;
 use tokio::io::{AsyncWriteExt, Interest};
 use tokio::net::UnixStream;
@@ -27,12 +28,14 @@ use super::idle_sentries::IdleSentries;
 use super::orphans::Sentries;
 use super::work_dirs::WorkDirs;
 use crate::attempt::{Exit, ExitReport, Log, SIGKILL, Start, StartOptions};
+use crate::cgroup::AttemptGroup;
 use crate::keeper::command::{SentryMark, sentry};
 use crate::keeper::descriptors::{DESCRIPTORS, send_with};
 use crate::keeper::frame::{encode, read};
 use crate::keeper::protocol::{Environment, SentryEvent, SentryRequest};
 use crate::process::ProcessMark;
 use mask::{Secrets, StreamEnd};
+use meter::Meter;
 use pipes::{Captured, Output, Pipes};
 
 /// The limit on captured standard output, whatever the forager requests, so that it fits into a frame.
@@ -44,6 +47,9 @@ const DRAIN_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// How long a sentry may take to exit after its final report before it is killed.
 const SENTRY_EXIT_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// A sentry is not reused after a larger input, because the kernel counts its peak memory as that of each later program.
+const MAX_REUSED_INPUT_BYTES: usize = 1 << 20;
 
 /// An event that an attempt's task sends to the keeper server.
 #[derive(Debug)]
@@ -68,6 +74,7 @@ pub(super) struct Context {
     pub(super) log: watch::Sender<Log>,
     pub(super) deadlines: watch::Receiver<StopSchedule>,
     pub(super) options: StartOptions,
+    pub(super) group: Option<AttemptGroup>,
 }
 
 /// An attempt to run, with its context.
@@ -86,6 +93,7 @@ struct Sentry {
 struct FinalReport {
     exit: Exit,
     stopped: bool,
+    usage: Option<ResourceUsage>,
 }
 
 /// Runs attempts one after another while the sentry can be reused. Reports each start to the keeper server, and each
@@ -110,7 +118,10 @@ async fn supervise_one(start: Start, context: Context, sentry: Option<Sentry>) -
     let (attempt, work_dirs, reports) = (start.attempt, context.work_dirs.clone(), context.reports.clone());
     let (ended, reusable) = match work_dirs.take() {
         Ok(dir) => {
-            let run = run(start, context, dir.path(), sentry).await;
+            let run = run(start, &context, dir.path(), sentry).await;
+            if let Some(group) = &context.group {
+                group.clear().await;
+            }
             work_dirs.release(dir).await;
             run
         }
@@ -121,14 +132,19 @@ async fn supervise_one(start: Start, context: Context, sentry: Option<Sentry>) -
     reusable
 }
 
-async fn run(start: Start, context: Context, dir: &Path, sentry: Option<Sentry>) -> (ExitReport, Option<Sentry>) {
+async fn run(start: Start, context: &Context, dir: &Path, sentry: Option<Sentry>) -> (ExitReport, Option<Sentry>) {
+    if let (Some(group), Some(allocation)) = (&context.group, &context.options.allocation)
+        && let Err(error) = group.create(allocation)
+    {
+        return (ExitReport::not_started(error.to_string(), None), sentry);
+    }
     let (pipes, ends) = match Pipes::open(context.options.rules.output == OutputFormat::Log) {
         Ok(pipes) => pipes,
         Err(error) => {
             return (ExitReport::not_started(format!("cannot create the program's pipes: {error}"), None), sentry);
         }
     };
-    let mut sentry = match sentry.map_or_else(|| spawn(&context, dir), Ok) {
+    let mut sentry = match sentry.map_or_else(|| spawn(context, dir), Ok) {
         Ok(sentry) => sentry,
         Err(error) => {
             return (ExitReport::not_started(format!("cannot start a sentry: {error}"), None), None);
@@ -139,14 +155,18 @@ async fn run(start: Start, context: Context, dir: &Path, sentry: Option<Sentry>)
     let limit = usize::try_from(start.output_bytes).unwrap_or(MAX_OUTPUT_BYTES).min(MAX_OUTPUT_BYTES);
     let mut output = Output::new(limit, context.options.rules.output, &secrets);
     let (gone, is_gone) = oneshot::channel();
+    let mut meter = Meter::new(context);
     let watch = async {
-        let last = watch(&mut sentry, ends, start, dir, &context).await;
+        let is_shared = !matches!(context.mark, SentryMark::Attempt(_)) && start.input.len() <= MAX_REUSED_INPUT_BYTES;
+        let last = watch(&mut sentry, ends, start, dir, context, &mut meter).await;
+        if last.is_none() {
+            context.group.iter().for_each(AttemptGroup::kill);
+        }
         // A sentry is not reused after a stop, because the keeper may be about to kill it.
         let schedule = *context.deadlines.borrow();
         let was_not_stopped =
             last.as_ref().is_some_and(|last| !last.stopped) && schedule.allows(context.env.boot_time());
-        let is_reusable =
-            was_not_stopped && !sentry.has_partial_request && !matches!(context.mark, SentryMark::Attempt(_));
+        let is_reusable = was_not_stopped && !sentry.has_partial_request && is_shared;
         let reusable = if is_reusable {
             Some(sentry)
         } else {
@@ -172,13 +192,16 @@ async fn run(start: Start, context: Context, dir: &Path, sentry: Option<Sentry>)
     // A killed sentry sends no report. If the report is missing after the kill deadline, assume that the keeper killed
     // the sentry.
     let was_due = context.env.boot_time() >= schedule.deadlines().kill_at;
-    let FinalReport { exit, stopped } = last.unwrap_or(FinalReport { exit: Exit::Unknown, stopped: was_due });
+    let FinalReport { exit, stopped, usage } =
+        last.unwrap_or(FinalReport { exit: Exit::Unknown, stopped: was_due, usage: None });
     // The keeper or the forager may have killed the program while its sentry was paused.
     let stopped = stopped || (was_due && exit == Exit::Signal(SIGKILL));
     let end = if exit == Exit::Code(0) { StreamEnd::Complete } else { StreamEnd::MaybeCut };
     let Captured { bytes: output, too_large, masked } = output.finish(end);
     let (masked, log) = (masked.then_some(context.options.on_masked), context.log.borrow().end());
-    (ExitReport { exit, stopped: stopped.then(|| schedule.cause()), output, too_large, log, masked }, reusable)
+    let stopped = stopped.then(|| schedule.cause());
+    let report = ExitReport { exit, stopped, output, too_large, log, masked, measurement: None };
+    (report.measured(meter.finish(usage)), reusable)
 }
 
 /// Starts a sentry.
@@ -203,12 +226,14 @@ async fn watch(
     start: Start,
     dir: &Path,
     context: &Context,
+    meter: &mut Meter<'_>,
 ) -> Option<FinalReport> {
     let (reader, writer) = sentry.control.split();
     tokio::select! {
         last = receive(reader, start.attempt, context) => last,
         never = send((writer, &mut sentry.has_partial_request), pipes, start, dir, context) => match never {},
-        never = kill_deadline::enforce(sentry.id, context.env.clone(), context.deadlines.clone()) => match never {},
+        never = kill_deadline::enforce(sentry.id, context) => match never {},
+        never = meter.watch(sentry.id) => match never {},
     }
 }
 
@@ -218,7 +243,10 @@ async fn receive(mut control: ReadHalf<'_>, attempt: AttemptRef, context: &Conte
             Ok(Some(SentryEvent::Started(program))) => {
                 let _ = context.reports.send((attempt, Report::Started(program))).await;
             }
-            Ok(Some(SentryEvent::Ended { exit, stopped })) => return Some(FinalReport { exit, stopped }),
+            Ok(Some(SentryEvent::Ended { exit, stopped })) => return Some(FinalReport { exit, stopped, usage: None }),
+            Ok(Some(SentryEvent::Reaped { exit, stopped, usage })) => {
+                return Some(FinalReport { exit, stopped, usage: Some(usage) });
+            }
             Ok(None) | Err(_) => return None,
         }
     }
@@ -244,7 +272,7 @@ async fn send(
         guarded: start.guarded,
         deadlines: deadlines.borrow_and_update().deadlines(),
     };
-    if send_start(&mut control, pipes, first).await.is_ok() {
+    if send_start(&mut control, pipes, first, context.group.as_ref()).await.is_ok() {
         while deadlines.changed().await.is_ok() {
             let request = SentryRequest::Deadlines(deadlines.borrow_and_update().deadlines());
             let Ok(frame) = encode(&request) else { break };
@@ -263,7 +291,11 @@ async fn send_start(
     control: &mut WriteHalf<'_>,
     pipes: [OwnedFd; DESCRIPTORS],
     first: SentryRequest,
+    group: Option<&AttemptGroup>,
 ) -> io::Result<()> {
+    if let Some(group) = group {
+        control.write_all(&encode(&SentryRequest::Group(group.clone())).map_err(io::Error::other)?).await?;
+    }
     let frame = encode(&first).map_err(io::Error::other)?;
     drop(first);
     let socket = control.as_ref();

@@ -3,10 +3,8 @@
 use std::convert::Infallible;
 use std::time::Duration;
 
-use antfarm_env::Env;
-use tokio::sync::watch;
-
-use super::StopSchedule;
+use super::Context;
+use crate::cgroup::AttemptGroup;
 use crate::process::{PinnedProcess, Search, kill_descendants};
 
 /// The longest sleep between clock checks. Timers pause while the machine is suspended, so a longer sleep could miss
@@ -18,7 +16,8 @@ const REPORT_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// Waits for the kill deadline and kills the sentry's descendants. Then kills the sentry too, unless its final report
 /// arrives first and the caller drops this future. The sentry is an unreaped child, so its pid cannot have been reused.
-pub(super) async fn enforce(sentry: u32, env: Env, mut deadlines: watch::Receiver<StopSchedule>) -> Infallible {
+pub(super) async fn enforce(sentry: u32, context: &Context) -> Infallible {
+    let (env, mut deadlines) = (&context.env, context.deadlines.clone());
     loop {
         let left = deadlines.borrow_and_update().deadlines().kill_at.saturating_sub(env.boot_time());
         if left.is_zero() {
@@ -29,6 +28,7 @@ pub(super) async fn enforce(sentry: u32, env: Env, mut deadlines: watch::Receive
             _ = deadlines.changed() => {}
         }
     }
+    context.group.iter().for_each(AttemptGroup::kill);
     let mut search = Search::new();
     while let Some(pause) = search.record(&kill_descendants(sentry)) {
         tokio::time::sleep(pause).await;

@@ -1,0 +1,112 @@
+//! Samples the memory of an attempt's processes, and kills them at its limit.
+//!
+//! This runs beside a cgroup too, whose controllers are off while systemd restarts the forager.
+
+use std::convert::Infallible;
+use std::time::Duration;
+
+use antfarm_model::ResourceUsage;
+use rustix::time::{ClockId, clock_gettime};
+use tokio::sync::oneshot;
+
+use super::Context;
+use crate::attempt::{Allocation, Measurement};
+use crate::cgroup::AttemptGroup;
+use crate::process::{Backoff, TreeMemory, kill_descendants};
+
+/// The time to the first sample. A shorter program costs none.
+const FIRST_PAUSE: Duration = Duration::from_millis(100);
+
+/// The pace of an attempt with a memory limit, and of one that is only measured.
+const LIMITED: Pace = Pace { shortest: FIRST_PAUSE, longest: Duration::from_secs(1), cpu_parts: 20 };
+const UNLIMITED: Pace = Pace { shortest: Duration::from_millis(500), longest: Duration::from_secs(30), cpu_parts: 200 };
+
+/// A peak may be too low by this much, so that a tree of small processes needs no exact measurement.
+const MIN_GROWTH_BYTES: u64 = 4 << 20;
+
+pub(super) struct Meter<'a> {
+    context: &'a Context,
+    limit: Option<u64>,
+    peak_bytes: u64,
+    has_killed: bool,
+}
+
+/// The pause between two samples.
+struct Pace {
+    shortest: Duration,
+    longest: Duration,
+    /// Within those bounds, the samples of all attempts together use one part in this many of a CPU.
+    cpu_parts: u32,
+}
+
+impl<'a> Meter<'a> {
+    pub(super) fn new(context: &'a Context) -> Self {
+        let limit = context.options.allocation.as_deref().and_then(Allocation::memory_limit);
+        Self { context, limit, peak_bytes: 0, has_killed: false }
+    }
+
+    /// Watches the descendants of `sentry`, an unreaped child. Drop the future before the sentry is reused.
+    pub(super) async fn watch(&mut self, sentry: u32) -> Infallible {
+        let Pace { shortest, longest, cpu_parts } = if self.limit.is_some() { LIMITED } else { UNLIMITED };
+        let mut pause = FIRST_PAUSE;
+        while !self.is_over_limit() {
+            tokio::time::sleep(pause).await;
+            let cost = self.sample(sentry).await;
+            pause = (cost * cpu_parts).saturating_mul(self.context.sentries.count()).clamp(shortest, longest);
+        }
+        let mut backoff = Backoff::new();
+        loop {
+            // A program that has ended since the sample keeps its outcome.
+            self.has_killed |= !matches!(kill_descendants(sentry), Ok(0));
+            self.context.group.iter().for_each(AttemptGroup::kill);
+            tokio::time::sleep(backoff.next()).await;
+        }
+    }
+
+    fn is_over_limit(&self) -> bool {
+        self.limit.is_some_and(|limit| self.peak_bytes > limit)
+    }
+
+    /// Updates the peak, and returns the CPU time that this took.
+    async fn sample(&mut self, sentry: u32) -> Duration {
+        let (tree, cost) = timed(|| TreeMemory::below(sentry));
+        self.peak_bytes = self.peak_bytes.max(tree.at_least());
+        // The exact size is expensive, and matters only if it could pass the limit or add a sixteenth to the peak.
+        let known = self.peak_bytes;
+        let notable = (known + (known / 16).max(MIN_GROWTH_BYTES)).min(self.limit.unwrap_or(u64::MAX));
+        if self.is_over_limit() || tree.at_most() <= notable {
+            return cost;
+        }
+        let (exact, exact_cost) = on_thread(move || timed(|| tree.exactly_if_above(known))).await;
+        self.peak_bytes = exact.unwrap_or(known);
+        cost + exact_cost
+    }
+
+    /// Combines the samples with what the sentry and the cgroup have counted. Returns `None` if the program did not
+    /// start, or its sentry was lost for another reason than the limit.
+    pub(super) fn finish(self, reaped: Option<ResourceUsage>) -> Option<Measurement> {
+        let group = self.context.group.as_ref().map(AttemptGroup::usage).unwrap_or_default();
+        let out_of_memory = self.has_killed || group.out_of_memory;
+        let reaped = reaped.or(out_of_memory.then_some(group))?;
+        Some(Measurement {
+            cpu_ms: reaped.cpu_ms.max(group.cpu_ms),
+            run_ms: reaped.run_ms,
+            peak_memory_bytes: self.peak_bytes.max(reaped.peak_memory_bytes).max(group.peak_memory_bytes),
+            killed_at_bytes: self.limit.filter(|_| out_of_memory),
+        })
+    }
+}
+
+fn timed<T>(work: impl FnOnce() -> T) -> (T, Duration) {
+    let cpu_time = || Duration::try_from(clock_gettime(ClockId::ThreadCPUTime)).unwrap_or_default();
+    let before = cpu_time();
+    (work(), cpu_time().saturating_sub(before))
+}
+
+/// Runs `work` on a new thread, or on this one if programs have used up the limit on threads. `spawn_blocking` would
+/// panic then.
+async fn on_thread<T: Send + 'static>(work: impl FnOnce() -> T + Clone + Send + 'static) -> T {
+    let ((done, result), copy) = (oneshot::channel(), work.clone());
+    let _ = std::thread::Builder::new().spawn(move || drop(done.send(copy())));
+    result.await.unwrap_or_else(|_| work())
+}

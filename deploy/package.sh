@@ -76,7 +76,7 @@ lay_out() {
   mkdir -p "$tree/usr/bin" "$share"/{bash-completion/completions,zsh/vendor-completions,fish/vendor_completions.d}
   strip --remove-section=.comment -o "$tree/usr/bin/antfarm" "$binary"
   chmod 0755 "$tree/usr/bin/antfarm"
-  install -D -m 0755 -t "$tree/usr/lib/antfarm" deploy/package/{grant-files,setup}
+  install -D -m 0755 -t "$tree/usr/lib/antfarm" deploy/package/{grant-files,release-cgroup,setup}
   install -D -m 0644 -t "$tree/usr/lib/systemd/system" deploy/*.{service,timer}
   "$binary" completions bash > "$share/bash-completion/completions/antfarm"
   "$binary" completions zsh > "$share/zsh/vendor-completions/_antfarm"

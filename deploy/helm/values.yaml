@@ -60,6 +60,7 @@ foragers:
   updateStrategy: RollingUpdate # all drain and restart at once; with OnDelete, each waits until you delete its pod
   terminationGracePeriodSeconds: 900 # to drain
   storage: {size: 20Gi, className: ""}
+  # A forager offers its limits to nodes with `resources`. Without limits or `config.resources`, it offers the whole node.
   resources:
     requests: {cpu: 500m, memory: 512Mi}
   env: []

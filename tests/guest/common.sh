@@ -105,10 +105,10 @@ share_store() {
 
 has_backup() { compgen -G "$1/*/backups/*.json"; }
 
-# hold GRAPH: starts a guarded program that runs until `release`.
+# hold GRAPH [NODE-FIELDS]: starts a guarded program that runs until `release`.
 hold() {
   client --quiet tool apply - <<< 'tools.hold = {cost_class = "cpu", effects = "guarded", timeout = "20m"}' > /dev/null
-  client --quiet submit - <<< "{id: $1, nodes: {a: {tool: hold}}}" > /dev/null
+  client --quiet submit - <<< "{id: $1, nodes: {a: {tool: hold, ${2:-}}}}" > /dev/null
   await test -s "$work/$1"
 }
 
@@ -123,6 +123,9 @@ succeeds_once() {
 
 # runs COMMAND [NODE-FIELDS]: runs a shell command as a node.
 runs() { timeout 60 antfarm --quiet submit --wait - <<< "{id: g$SRANDOM, nodes: {a: {run: '$1', ${2:-}}}}" > /dev/null; }
+
+# submit GRAPH COMMAND [NODE-FIELDS]: starts a shell command as the node `a`.
+submit() { client --quiet submit - <<< "{id: $1, nodes: {a: {run: '$2', retries: 0, ${3:-}}}}" > /dev/null; }
 
 # Outlasts a lease, so that a guarded program survives only if it is renewed.
 outlast_lease() { sleep 12; }

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# A Debian guest with systemd, cgroup v2 and Docker. It is emulated, with one CPU and no network device.
+# A Debian guest with systemd, cgroup v2, Docker and Podman. It is emulated, with one CPU and no network device.
 # Needs root on x86-64 Debian, mkfs.ext4 and current apt lists. It installs and mounts nothing on the host.
 #
 #   guest.sh DIR build         make the image in DIR, unless this version of the script has made it
@@ -32,11 +32,12 @@ make_root() {
   "$tools/usr/bin/mmdebstrap" --quiet --mode=root --variant=apt --skip=chroot/mount \
     --dpkgopt=force-unsafe-io --aptopt='APT::Sandbox::User "root"' \
     --include=systemd-sysv,udev,dbus,linux-image-cloud-amd64,zstd,procps,iproute2,curl,jq,docker.io,apparmor \
+    --include=podman,crun,uidmap,catatonit \
     "$suite" root "$mirror"
   echo guest > root/etc/hostname
   echo '127.0.0.1 localhost guest' > root/etc/hosts
   : > root/etc/resolv.conf
-  rm -f $units/{*.wants/{docker,containerd}.service,timers.target.wants/*} # docker.socket starts Docker on demand
+  rm -f $units/{*.wants/{docker,containerd,podman*}.service,timers.target.wants/*} # docker.socket starts Docker on demand
   install /dev/stdin root/usr/local/sbin/serial-shell << 'END'
 #!/bin/bash
 stty raw -echo

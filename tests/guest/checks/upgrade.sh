@@ -37,6 +37,7 @@ check() {
   drop_in queen ReadWritePaths=/srv/store
   systemctl restart antfarm-queen antfarm-forager
   runs 'echo made > out' 'outputs: [out]'
+  runs 'grep attempt- /proc/self/cgroup' 'resources: {memory: 64MiB}'
   await has_backup /srv/store
 
   dpkg --remove antfarm > /dev/null

@@ -139,6 +139,7 @@ fn fuzzed_argument_templates_are_refused_or_round_trip() {
 fn fuzzed_forager_configurations_parse_in_bounded_memory_without_panicking() {
     Target::new(FOLDER, "configurations_of_foragers")
         .sample("name = \"f\"\nqueens = [\"127.0.0.1:7070\"]\ndata_dir = \"d\"\n[tools.count]\ncommand = [\"wc\", \"-w\"]\n")
+        .sample("name = 'f'\nqueens = ['q:1']\ndata_dir = 'd'\n[resources]\ncpus = 0.5\ngpus = [1, 'GPU-9f']\n")
         .tokens(&["[", "]", "[[", "=", "\"", "\'\'\'", "\n", "{", "}", ".", "slots = 3", "[tools.x]", "\\u0000", "#"])
         .takes(TOML_FACTOR)
         .dense(|elements| format!("a = [{}]", "1,".repeat(elements)).into())

@@ -62,12 +62,8 @@ fn written(records: &[Record]) -> Vec<u8> {
 }
 
 #[test]
-fn every_kind_of_journal_record_round_trips() {
-    assert_eq!(decode(&written(&records())), Some(records()));
-}
-
-#[test]
 fn fuzzed_journal_batches_are_refused_or_round_trip() {
+    assert_eq!(decode(&written(&records())), Some(records()));
     let registered = |_| Record::Registered(Registration { incarnation: Incarnation(0), boot_id: "".into() });
     Target::new(FOLDER, "records_of_the_journal")
         .samples(records().iter().map(|record| written(std::slice::from_ref(record))))

@@ -25,7 +25,7 @@ fn a_program_that_keeps_allocating_fails_alone_and_gpus_stay_apart_across_a_fora
             "cd {folder}; echo $CUDA_VISIBLE_DEVICES $ANTFARM_CPUS >> {id}; until [ -e go ]; do sleep 0.05; done"
         );
         let resources = json!({"cpus": 1.5, "memory": "64MiB", "gpus": 1});
-        let node = json!({"run": run, "env": {"CUDA_VISIBLE_DEVICES": "0"}, "resources": resources});
+        let node = json!({"run": run, "args": {"CUDA_VISIBLE_DEVICES": "0"}, "resources": resources});
         cluster.submit(&json!({"id": id, "nodes": {"a": node}}));
         wait_until("the program to start", GRAPH_TIMEOUT, || {
             let written = std::fs::read_to_string(cluster.scratch().path(id))?;

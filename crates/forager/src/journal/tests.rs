@@ -2,7 +2,7 @@
 
 use antfarm_model::{
     ContentDigest, CostClass, EffectClass, Fence, FilePattern, GraphNo, Incarnation, Namespace, NodeNo, ObjectKey,
-    Outputs,
+    Outputs, ResourceUsage,
 };
 use antfarm_protocol::{AttemptRef, JsonText, Outcome, RejectReason};
 use antfarm_storage::MemoryDisk;
@@ -147,6 +147,21 @@ fn a_masked_result_is_journaled_in_records_that_version_0_1_1_can_read() {
     encode(&Record::Confirmed(Vec::new()), &mut released);
     encode(&Record::Ended(vec![report]), &mut released);
     assert_eq!(masked, released);
+}
+
+#[test]
+fn a_usage_is_stored_as_a_start_that_version_0_1_1_can_read() {
+    let usage = ResourceUsage { cpu_ms: 7, run_ms: 8, peak_memory_bytes: 9, out_of_memory: true };
+    let report = Report::cancelled(attempt(1), true);
+    let (mut measured, mut released) = (Vec::new(), Vec::new());
+    encode(&Record::Ended(vec![report.clone().with_usage(Some(usage))]), &mut measured);
+    let (attempt, mark) = (attempt(1), u64::from_le_bytes(*b"usage v1"));
+    encode(&Record::Started { attempt, mark, class: CostClass::Cpu, effects: EffectClass::Pure }, &mut released);
+    for started_ticks in [7, 8, 9, 1] {
+        encode(&Record::Process { attempt, process: ProcessMark { id: 0, started_ticks } }, &mut released);
+    }
+    encode(&Record::Ended(vec![report]), &mut released);
+    assert_eq!(measured, released);
 }
 
 /// The records of an attempt with outputs, after its start.

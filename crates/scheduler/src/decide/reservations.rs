@@ -10,6 +10,7 @@ use std::cell::{LazyCell, OnceCell};
 use std::collections::{BTreeMap, BTreeSet};
 
 use antfarm_model::{CostClass, Elapsed, ForagerNo, GraphNo, Resources, ToolNo};
+use antfarm_planted::{Bug, planted};
 
 use super::{InFlight, Liveness, Now};
 use crate::command::{Command, ResourceCommand};
@@ -25,6 +26,7 @@ const MAX_BYTES: usize = 32 << 10;
 pub(super) fn update(state: &State, in_flight: &InFlight, now: Now, liveness: &Liveness) -> Option<Command> {
     let has_requests = |class| state.index.ready.all_subqueues(class).any(|(_, subqueue)| subqueue.size.is_some());
     if in_flight.changes_reservations()
+        || planted(Bug::NoReservation)
         || (state.reservations().is_empty() && !CostClass::ALL.into_iter().any(has_requests))
     {
         return None;

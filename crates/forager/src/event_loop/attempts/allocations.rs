@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
 use antfarm_model::{Enforcement, Resource, Resources};
+use antfarm_planted::{Bug, planted};
 use antfarm_protocol::AttemptRef;
 
 use crate::attempt::Allocation;
@@ -24,7 +25,12 @@ pub(crate) struct Allocations {
 
 impl Allocations {
     /// Starts with the allocations of the programs that the keeper is running.
-    pub(crate) fn new(options: &ForagerOptions, held: BTreeMap<AttemptRef, Allocation>) -> Self {
+    pub(crate) fn new(options: &ForagerOptions, mut held: BTreeMap<AttemptRef, Allocation>) -> Self {
+        if planted(Bug::DeviceFreedEarly) {
+            for allocation in held.values_mut() {
+                allocation.gpus.clear();
+            }
+        }
         let mut total = Resources::default();
         for allocation in held.values() {
             total.add(&allocation.amounts(), 1);

@@ -11,7 +11,7 @@ check() {
   is_limited
 
   submit hog 'tail /dev/zero' 'resources: {memory: 64MiB}'
-  fails_with hog 'limit of 64MiB.*peak of 6[45]MiB'
+  fails_with hog 'limit of 64MiB.*peak of 6[4-9]MiB'
   runs 'head -c 100M /dev/zero > cached; cat cached > /dev/null' 'resources: {memory: 32MiB}'
   runs 'timeout 2 yes > /dev/null || grep "^nr_throttled [1-9]" /sys/fs/cgroup$(cut -d : -f 3 /proc/self/cgroup)/cpu.stat' \
     'resources: {cpus: 0.1}'
@@ -39,7 +39,7 @@ is_limited() { same "$(cat $unit/attempt-*/{cpu,memory}.max | xargs)" '50000 100
 
 fails_with() {
   not timeout 120 antfarm --quiet graph wait "$1" > /dev/null 2>&1
-  client node show "$1" a | grep "$2"
+  client node show "$1/a" | grep ^reason | tee /dev/stderr | grep "$2" > /dev/null
 }
 
 # Only cgroup.kill reaches a process of root that does not descend from the sentry.

@@ -22,7 +22,7 @@ check() {
 
   boxed hog 1 'resources: {memory: 128MiB}'
   not timeout 120 antfarm --quiet graph wait hog > /dev/null 2>&1
-  client node show hog a | grep 'limit of 128MiB'
+  client node show hog/a | grep 'limit of 128MiB'
   boxed finished 0 'resources: {cpus: 1}'
   timeout 120 antfarm --quiet graph wait finished > /dev/null
 

@@ -10,6 +10,7 @@ import { Empty, Loaded } from "./components/feedback";
 import { Facts, Pager, StateFilter, Table, Tags } from "./components/layout";
 import { Badge, Meter } from "./components/state";
 import { count, duration, plural, words } from "./format";
+import { Allocation, ENFORCEMENT, ToolUsage } from "./resources";
 import { link, route } from "./router";
 
 type Details = Schemas["ForagerStatus"];
@@ -37,7 +38,17 @@ export function Foragers(): JSX.Element {
               {foragers.length > 0 ? (
                 <Table
                   label="Foragers"
-                  headings={["Forager", "State", "Slots in use", "Lease", "Version", "Tools", "Labels", ">Actions"]}
+                  headings={[
+                    "Forager",
+                    "State",
+                    "Slots in use",
+                    "Allocated",
+                    "Lease",
+                    "Version",
+                    "Tools",
+                    "Labels",
+                    ">Actions",
+                  ]}
                 >
                   {foragers
                     .toSorted((a, b) => a.name.localeCompare(b.name, "en", { numeric: true }))
@@ -57,6 +68,7 @@ export function Foragers(): JSX.Element {
           )}
         </Loaded>
       </section>
+      <ToolUsage />
     </>
   );
 }
@@ -74,6 +86,7 @@ function Row({ forager }: { forager: Details }): JSX.Element {
       <td>
         <Load forager={forager} />
       </td>
+      <td>{forager.resources ? <Allocation of={forager.resources} /> : "–"}</td>
       <td>
         <Lease forager={forager} />
       </td>
@@ -111,6 +124,9 @@ export function Forager({ name }: { name: string }): JSX.Element {
                 of={{
                   State: <State forager={forager} />,
                   "Slots in use": <Load forager={forager} />,
+                  Allocated: forager.resources && <Allocation of={forager.resources} />,
+                  Enforcement:
+                    forager.resources && (ENFORCEMENT[forager.resources.enforcement] ?? forager.resources.enforcement),
                   Lease: <Lease forager={forager} />,
                   Version: forager.version,
                   Prefetch: count(forager.prefetch ?? 0),

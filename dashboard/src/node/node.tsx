@@ -13,6 +13,7 @@ import { Badge, shownState, tone } from "../components/state";
 import { count, duration, time, words } from "../format";
 import { Retry } from "../graphs/actions";
 import { SubGraph } from "../graphs/sub-graph";
+import { AttemptUsage, NodeResources } from "../resources";
 import { linkWith, nodeLink, route } from "../router";
 import { Approval } from "./approval";
 import { Condition } from "./condition";
@@ -87,6 +88,7 @@ export function NodePanel({
               </>
             )}
             {!node.flow?.approval && <Arguments node={node} />}
+            {node.resources && <NodeResources of={node.resources} />}
             <Definition node={node} />
             {graph.finished_at != null && !graph.archived && (node.state === "succeeded" || node.flow?.tolerated) && (
               <Retry key={graph.run} graph={graph} from={node.node} />
@@ -160,6 +162,7 @@ function Instance({ graph, node, everyMs }: { graph: Graph; node: Node; everyMs:
                     {attempt.closed_at &&
                       `, ${duration(Date.parse(attempt.closed_at) - Date.parse(attempt.assigned_at))}`}
                   </small>
+                  <AttemptUsage of={node.resources?.attempts?.find(({ fence }) => fence === attempt.fence)} />
                 </td>
                 <td>{attempt.forager}</td>
                 <td class="number">{attempt.epoch}</td>

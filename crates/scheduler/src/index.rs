@@ -36,7 +36,7 @@ pub(crate) use free::Capacity;
 pub use ready::Demand;
 pub(crate) use roots::Roots;
 pub(crate) use shares::{Rank, Shares};
-pub(crate) use size::{Size, size_of_request};
+pub(crate) use size::{Size, is_within, size_of_request, upper_bound};
 pub(crate) use subqueues::{QueueItem, QueuePosition, SubqueueId};
 pub(crate) use timers::{Timer, Timers};
 pub(crate) use waits::Wait;

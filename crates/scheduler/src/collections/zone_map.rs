@@ -4,7 +4,7 @@ use std::fmt;
 use std::sync::Arc;
 
 /// The most entries or children of a node.
-const FANOUT: usize = 12;
+const FANOUT: usize = 8;
 
 /// A B-tree in which each child carries the component-wise minimum of its values, as in a database's zone map. A
 /// search skips the children whose minimum fails. Clones share their nodes.
@@ -100,7 +100,7 @@ impl<K: Ord + Copy, const N: usize> Zone<K, N> {
             match child.set(key, value) {
                 Some(sibling) => children.insert(at + 1, sibling),
                 None if child.children().is_empty() => drop(children.remove(at)),
-                None if child.least == before => {
+                None if child.least.iter().eq(&before) => {
                     self.first = children[0].first;
                     return None;
                 }
@@ -108,12 +108,13 @@ impl<K: Ord + Copy, const N: usize> Zone<K, N> {
             }
         } else {
             match value {
+                Some(least) if first == key && least.iter().eq(&before) => return None,
                 Some(least) if first == key => child.least = least,
                 Some(least) => {
                     children.insert(at + usize::from(first < key), Self { first: key, least, children: None });
                 }
                 None if first == key => drop(children.remove(at)),
-                None => {}
+                None => return None,
             }
         }
         let sibling = (children.len() > FANOUT).then(|| Self::of(children.split_off(FANOUT * 2 / 3)));
@@ -128,12 +129,10 @@ impl<K: Ord + Copy, const N: usize> Zone<K, N> {
         visit: &impl Fn(K) -> Option<T>,
     ) -> Option<T> {
         let later = self.children()[self.position(from)..].iter();
-        later.filter(|child| child.least == self.least || accepted(&child.least)).find_map(|child| {
-            match child.children {
-                Some(_) => child.find_map(from, accepted, visit),
-                None if child.first >= from => visit(child.first),
-                None => None,
-            }
+        later.filter(|child| accepted(&child.least)).find_map(|child| match child.children {
+            Some(_) => child.find_map(from, accepted, visit),
+            None if child.first >= from => visit(child.first),
+            None => None,
         })
     }
 }
@@ -195,6 +194,6 @@ mod tests {
             value[0] <= 1
         };
         assert_eq!(zones.find_map(0, &accepted, &Some), Some(9_000));
-        assert!(tests.get() < 5 * FANOUT, "{tests:?}");
+        assert!(tests.get() < 6 * FANOUT, "{tests:?}");
     }
 }

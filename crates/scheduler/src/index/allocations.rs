@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use antfarm_model::{CostClass, ForagerNo, Resources};
 
-use super::size::{Size, SizeMap, is_within, upper_bound};
-use crate::collections::of_map;
+use super::size::{DIMENSIONS, Size, upper_bound};
+use crate::collections::{ZoneMap, of_map};
 use crate::state::{CLASSES, ForagerRecord, ForagerState, Reservation};
 
 #[derive(Debug, Default, PartialEq)]
@@ -22,7 +22,11 @@ pub(crate) struct Allocations {
 /// The ready foragers that have a slot or prefetch room, with the resources that are neither allocated nor reserved.
 /// The amounts are inverted, so that the map's minimum is their maximum.
 #[derive(Debug, Clone, Default, PartialEq)]
-pub(crate) struct Spare(SizeMap<ForagerNo>);
+pub(crate) struct Spare(ZoneMap<ForagerNo, { DIMENSIONS + STEPS.len() }>);
+
+/// Amounts of CPUs, in thousandths. After its size, a forager's entry repeats its memory for each one that it has to
+/// spare. A search thus ignores the memory of foragers with too few CPUs.
+const STEPS: [u64; 6] = [500, 1_000, 1_500, 2_000, 4_000, 8_000];
 
 impl Allocations {
     pub(crate) fn allocated(&self, forager: ForagerNo) -> Resources {
@@ -81,7 +85,12 @@ impl Allocations {
 
 impl Spare {
     pub(crate) fn set(&mut self, forager: ForagerNo, spare: Option<&Resources>) {
-        self.0.set(forager, spare.map(|spare| upper_bound(spare).map(|amount| !amount)));
+        let entry = |size @ [cpus, memory, ..]: Size| {
+            std::array::from_fn(|at| {
+                !size.get(at).copied().unwrap_or_else(|| if cpus >= STEPS[at - DIMENSIONS] { memory } else { 0 })
+            })
+        };
+        self.0.set(forager, spare.map(upper_bound).map(entry));
     }
 
     /// The first forager from `from` on that may have `size` to spare and is `accepted`.
@@ -91,7 +100,10 @@ impl Spare {
         size: &Size,
         accepted: impl Fn(ForagerNo) -> bool,
     ) -> Option<ForagerNo> {
-        let inverted = size.map(|amount| !amount);
-        self.0.find_map(from, &|spare| is_within(spare, &inverted), &|no| accepted(no).then_some(no))
+        let [cpus, memory, ..] = *size;
+        let step = STEPS.iter().rposition(|step| cpus >= *step).map_or(1, |at| DIMENSIONS + at);
+        let has_size =
+            |entry: &[u64; _]| memory <= !entry[step] && size.iter().zip(entry).all(|(amount, has)| *amount <= !has);
+        self.0.find_map(from, &has_size, &|no| accepted(no).then_some(no))
     }
 }

@@ -6,7 +6,7 @@ use antfarm_model::{Name, Resources};
 
 use crate::collections::ZoneMap;
 
-const DIMENSIONS: usize = 6;
+pub(super) const DIMENSIONS: usize = 6;
 
 /// CPUs, memory, GPUs, the product of CPUs and memory, and the first two named resources.
 ///
@@ -19,7 +19,7 @@ pub(crate) type SizeMap<K> = ZoneMap<K, DIMENSIONS>;
 /// The requests that share a subqueue. They differ mainly in memory, so that their minimum is a tight bound.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct SizeClass {
-    /// The binary logarithms of the CPUs and the GPUs, from 1, and 0 for none.
+    /// The bit lengths of the CPUs, in eighths, and of the GPUs.
     magnitudes: [u32; 2],
     names: Option<Arc<Vec<Name>>>,
 }
@@ -28,7 +28,7 @@ impl SizeClass {
     pub(crate) fn of(request: &Resources) -> Self {
         let magnitude = |amount: Option<u64>| u64::BITS - amount.unwrap_or(0).leading_zeros();
         let names = (!request.named.is_empty()).then(|| Arc::new(request.named.keys().cloned().collect()));
-        Self { magnitudes: [magnitude(request.millicpus), magnitude(request.gpus)], names }
+        Self { magnitudes: [magnitude(request.millicpus.map(|amount| amount / 125)), magnitude(request.gpus)], names }
     }
 
     /// The named resources that every request of the class needs.
@@ -38,8 +38,13 @@ impl SizeClass {
 
     /// Whether a request of this class and size may fit. The answer is exact for up to two named resources.
     pub(crate) fn may_fit(&self, size: &Size, available: &Resources) -> bool {
+        self.largest_within(available).is_some_and(|largest| is_within(size, &largest))
+    }
+
+    /// An upper bound on the requests of this class that fit, if any may.
+    pub(crate) fn largest_within(&self, available: &Resources) -> Option<Size> {
         let named = self.names().iter().map(|name| available.named.get(name).copied().unwrap_or(0));
-        is_within(size, &with_named(available, named.clone())) && named.min() != Some(0)
+        (named.clone().min() != Some(0)).then(|| with_named(available, named))
     }
 }
 
@@ -48,11 +53,11 @@ pub(crate) fn size_of_request(request: &Resources) -> Size {
 }
 
 /// A size that no request within `available` exceeds, whichever resources it names.
-pub(super) fn upper_bound(available: &Resources) -> Size {
+pub(crate) fn upper_bound(available: &Resources) -> Size {
     with_named(available, std::iter::repeat(available.named.values().copied().max().unwrap_or(0)))
 }
 
-pub(super) fn is_within(size: &Size, bound: &Size) -> bool {
+pub(crate) fn is_within(size: &Size, bound: &Size) -> bool {
     size.iter().zip(bound).all(|(amount, most)| amount <= most)
 }
 

@@ -3,20 +3,30 @@
 //! Zone maps over the foragers' spare resources and over the waiting requests keep both searches near O(log n),
 //! however many distinct sizes there are.
 
+use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
 
 use antfarm_model::{CostClass, ForagerNo, GraphNo, Placement, Resources};
 
 use super::{Place, Placer};
 use crate::decide::reservations::is_assignable;
-use crate::index::{Capacity, QueuePosition, Size, Spare, SubqueueId, size_of_request};
+use crate::index::{Capacity, QueuePosition, Size, Spare, SubqueueId, is_within, size_of_request, upper_bound};
 use crate::state::InstanceId;
+
+/// The number of recent sizes without room that a search compares the next one with.
+const MAX_MISSES: usize = 8;
+
+/// The most foragers in [`Ledger::freed`].
+const MAX_FREED: usize = 64;
 
 /// The resources that are left after the proposals in flight and this decision.
 pub(super) struct Ledger {
     /// The unallocated resources of the foragers on which they differ from the state.
     unallocated: BTreeMap<ForagerNo, Resources>,
     spare: Spare,
+    /// Some foragers with an `End` in flight, in order, whose entries in `spare` are stale. In a full cluster they have
+    /// nearly all the room, and listing them is cheaper than copying parts of the map.
+    freed: Vec<(ForagerNo, Size)>,
     /// The instances that this decision has placed on their reserved foragers.
     served: BTreeSet<InstanceId>,
 }
@@ -100,17 +110,40 @@ impl Placer<'_> {
         (class, subqueue, only): (CostClass, &SubqueueId, Option<GraphNo>),
         from: QueuePosition,
     ) -> Option<QueuePosition> {
-        self.state.index.ready.next_fitting((class, subqueue, only), from, &|size| self.may_fit(class, subqueue, size))
+        // Most sizes are decided by the last forager that had room, or by a smaller size that fitted nowhere.
+        let (room, misses) = (Cell::new(None), RefCell::new(Vec::new()));
+        let fits = |size: &Size| {
+            if room.get().is_some_and(|room| is_within(size, &room)) {
+                return true;
+            }
+            let mut misses = misses.borrow_mut();
+            if misses.iter().rev().take(MAX_MISSES).any(|miss| is_within(miss, size)) {
+                return false;
+            }
+            let found = self.room_for(class, subqueue, size);
+            if found.is_some() {
+                room.set(found);
+            } else {
+                misses.push(*size);
+            }
+            found.is_some()
+        };
+        self.state.index.ready.next_fitting((class, subqueue, only), from, &fits)
     }
 
     /// Whether a forager may have the resources for any node of a subqueue.
     pub(super) fn may_fit_any(&self, class: CostClass, subqueue: &SubqueueId) -> bool {
-        self.state.index.ready.least(class, subqueue).is_some_and(|size| self.may_fit(class, subqueue, size))
+        self.state.index.ready.least(class, subqueue).is_some_and(|size| self.room_for(class, subqueue, size).is_some())
     }
 
-    fn may_fit(&self, class: CostClass, subqueue: &SubqueueId, size: &Size) -> bool {
-        let fits = |spare: &Resources| subqueue.size.as_ref().is_some_and(|of| of.may_fit(size, spare));
-        self.first_fitting(class, subqueue, ForagerNo(0), size, &fits).is_some()
+    /// The spare resources of the first forager that may have room for a request of this size.
+    fn room_for(&self, class: CostClass, subqueue: &SubqueueId, size: &Size) -> Option<Size> {
+        let room = Cell::new(None);
+        let fits = |spare: &Resources| {
+            room.set(subqueue.size.as_ref().and_then(|of| of.largest_within(spare)));
+            room.get().is_some_and(|room| is_within(size, &room))
+        };
+        self.first_fitting(class, subqueue, ForagerNo(0), size, &fits).and(room.get())
     }
 
     /// The first forager from `from` on that may take work of the subqueue, and whose spare resources `fit`. Those
@@ -127,7 +160,13 @@ impl Placer<'_> {
         let accepted = |no| self.may_take(class, subqueue, no) && fit(&self.spare(ledger, no));
         match subqueue.pin {
             Some(_) => self.pinned(subqueue).filter(|no| *no >= from && accepted(*no)),
-            None => ledger.spare.first(from, size, accepted),
+            None => {
+                let mut freed =
+                    ledger.freed.iter().filter(|(no, spare)| is_within(size, spare) && *no >= from).map(|(no, _)| *no);
+                let freed = freed.find(|no| accepted(*no));
+                let other = ledger.spare.first(from, size, |no| freed.is_some_and(|freed| freed <= no) || accepted(no));
+                freed.into_iter().chain(other).min()
+            }
         }
     }
 
@@ -155,8 +194,9 @@ impl Placer<'_> {
         let left = |(no, allocated)| Some((no, self.state.forager_capacity(no)?.resources.minus(&allocated)));
         let unallocated: BTreeMap<_, _> = self.in_flight.allocations(self.state).into_iter().filter_map(left).collect();
         let changed: BTreeSet<ForagerNo> = unallocated.keys().chain(self.freed.keys()).copied().collect();
+        let freed = self.freed.keys().take(MAX_FREED).map(|no| (*no, Size::default())).collect();
         let mut ledger =
-            Ledger { unallocated, spare: self.state.index.allocations.spare.clone(), served: BTreeSet::new() };
+            Ledger { unallocated, freed, spare: self.state.index.allocations.spare.clone(), served: BTreeSet::new() };
         for no in changed {
             self.refresh(&mut ledger, no);
         }
@@ -164,6 +204,10 @@ impl Placer<'_> {
     }
 
     fn refresh(&self, ledger: &mut Ledger, no: ForagerNo) {
+        if let Ok(at) = ledger.freed.binary_search_by_key(&no, |(no, _)| *no) {
+            ledger.freed[at].1 = upper_bound(&self.spare(ledger, no));
+            return;
+        }
         let Some(forager) = self.state.forager(no) else { return };
         let delta = self.open_delta(no);
         let has_room = CostClass::ALL.into_iter().any(|class| forager.room(class, &delta) > 0);

@@ -3,6 +3,7 @@
 mod features;
 mod fixture;
 mod memory;
+mod sizes;
 mod snapshot;
 mod submission;
 
@@ -45,6 +46,10 @@ pub(super) struct Core {
     /// Number of schedules, in the same comparison
     #[arg(long, value_name = "N", default_value_t = 10_000, value_parser = clap::value_parser!(u32).range(1..=100_000))]
     schedules: u32,
+
+    /// Number of foragers and of distinct resource requests, in the same comparison [default: 1/1000 of --nodes]
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=10_000))]
+    sizes: Option<u32>,
 }
 
 /// The benchmark's results. The two `_ns` maps are keyed by the varied dimension, and then by its value.
@@ -110,6 +115,8 @@ impl Core {
             console.progress(&what);
             report.features.insert(what, features::compare(features, self.runs));
         }
+        console.progress("sizes");
+        report.features.extend(sizes::compare(self.sizes.unwrap_or(self.nodes / 1_000), self.runs));
         console.end_progress();
         console.result(&report, || report.text())?;
         Ok(Exit::Done)

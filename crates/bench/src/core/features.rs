@@ -47,16 +47,19 @@ pub(super) struct Comparison {
 }
 
 pub(super) fn compare(features: Features, runs: u32) -> Comparison {
-    let cost = |features| {
-        let cost = fixture::measure_in(build(features));
-        cost.assignment_ns + cost.end_ns
-    };
-    let pairs: Vec<(f64, f64)> =
-        (0..runs).map(|_| (cost(Features { limited: false, schedules: 0, ..features }), cost(features))).collect();
-    Comparison {
-        plain_ns: Range::of(pairs.iter().map(|(plain, _)| *plain)),
-        with_ns: Range::of(pairs.iter().map(|(_, with)| *with)),
-        ratio: Range::of(pairs.iter().map(|(plain, with)| with / plain)),
+    let cost = |features| fixture::measure_in(build(features)).total_ns();
+    Comparison::of(runs, || (cost(Features { limited: false, schedules: 0, ..features }), cost(features)))
+}
+
+impl Comparison {
+    /// `measure` returns the plain cost, and then the cost with the features.
+    pub(super) fn of(runs: u32, measure: impl Fn() -> (f64, f64)) -> Self {
+        let pairs: Vec<(f64, f64)> = (0..runs).map(|_| measure()).collect();
+        Self {
+            plain_ns: Range::of(pairs.iter().map(|(plain, _)| *plain)),
+            with_ns: Range::of(pairs.iter().map(|(_, with)| *with)),
+            ratio: Range::of(pairs.iter().map(|(plain, with)| with / plain)),
+        }
     }
 }
 

@@ -17,6 +17,9 @@ const SLOTS: u32 = 32;
 /// The minimum number of assignments measured in one run.
 const MEASURED: usize = 512;
 
+/// The number of results per entry in a full cluster.
+const RESULTS_PER_ENTRY: usize = 16;
+
 /// The number of nodes in each finished graph.
 const NODES_PER_FINISHED_GRAPH: u32 = 10_000;
 
@@ -40,6 +43,12 @@ pub(super) struct Cost {
     pub(super) assignment_ns: f64,
     /// The time to apply the node's result.
     pub(super) end_ns: f64,
+}
+
+impl Cost {
+    pub(super) fn total_ns(self) -> f64 {
+        self.assignment_ns + self.end_ns
+    }
 }
 
 /// Builds a fixture of this size, and measures cycles of filling all slots and finishing all attempts.
@@ -121,11 +130,36 @@ impl Fixture {
         Cycle { instances, assigning, ending }
     }
 
-    /// Submits a graph written in NDJSON, as [`document::parse_ndjson_graph`] reads it.
+    /// Fills the cluster, then ends those attempts in a scattered order and keeps it full, as a leader does. Returns the
+    /// nanoseconds for one result and one assignment.
+    pub(super) fn turn_over(mut self) -> f64 {
+        let mut ends = Vec::new();
+        while let commands @ [_, ..] = &self.decide()[..] {
+            self.apply(commands.to_vec());
+            ends.extend(self.results_for(commands));
+        }
+        let mut ends: Vec<(u32, Command)> = (0..).zip(ends).collect();
+        ends.sort_by_key(|(at, _)| at.reverse_bits());
+        let (began, mut assigned) = (Instant::now(), 0);
+        for batch in ends.chunks(RESULTS_PER_ENTRY) {
+            let (mut commands, mut in_flight) =
+                (batch.iter().map(|(_, end)| end.clone()).collect::<Vec<_>>(), InFlight::default());
+            in_flight.add(0, &self.state, &commands);
+            commands.extend(self.decide_after(&in_flight));
+            assigned += commands.iter().map(instances).sum::<usize>();
+            self.apply(commands);
+        }
+        began.elapsed().as_secs_f64() * 1e9
+            / f64::from(u32::try_from(assigned.midpoint(ends.len())).expect("the graph has fewer nodes"))
+    }
+
+    /// Submits a graph written in NDJSON.
     pub(super) fn submit(&mut self, text: &str) {
         let limits = Limits { graph_bytes: 1 << 30, nodes: u32::MAX, ..Limits::default() };
-        let graph = document::parse_ndjson_graph(text.as_bytes(), &limits).expect("the graph is sound");
-        self.apply(vec![Command::Submit(GraphSource::Inline(GraphSource::encode(&graph).into()))]);
+        let mut options = document::ReadOptions::default();
+        options.format = document::Format::Ndjson;
+        let graph = document::read_graph(text.as_bytes(), &limits, &options).expect("the graph is sound");
+        self.apply(vec![Command::Submit(GraphSource::Inline(GraphSource::encode_graph(&graph).into()))]);
     }
 
     /// Registers a forager with these tools.
@@ -161,8 +195,12 @@ impl Fixture {
     }
 
     pub(super) fn decide(&self) -> Vec<Command> {
+        self.decide_after(&InFlight::default())
+    }
+
+    fn decide_after(&self, in_flight: &InFlight) -> Vec<Command> {
         let budget = Budget { sweep: false, ..Budget::default() };
-        decide(&self.state, &InFlight::default(), self.now(), &self.liveness, &Policy::default(), budget)
+        decide(&self.state, in_flight, self.now(), &self.liveness, &Policy::default(), budget)
     }
 
     /// The commands that finish all assigned attempts, each with its own result.

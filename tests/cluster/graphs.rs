@@ -10,6 +10,7 @@ mod item_keys;
 pub(crate) mod limits;
 mod overlap;
 mod pause;
+mod resources;
 mod scheduling;
 mod warnings;
 mod workflows;

@@ -181,7 +181,8 @@ impl Dev {
         // A restored cluster gets this store too, so it cannot change the objects of the cluster that was backed up.
         let store = layout.create_store()?;
         let queen_specs = layout.write_queens_with(&env, Some(&store))?;
-        let forager_specs = layout.write_foragers_with(tools, shell_cwd.as_deref(), Some(&store), &capacities)?;
+        let programs: Vec<_> = tools.iter().map(|tool| tool.base.clone()).collect();
+        let forager_specs = layout.write_foragers_with(&programs, shell_cwd.as_deref(), Some(&store), &capacities)?;
         if let Some(backup) = backup {
             Box::pin(backup.restore_local(&queen_specs[0].config, console)).await?;
         }

@@ -44,7 +44,7 @@ impl Check {
         let tools = self.tools.as_deref().map(tools_file::read).transpose()?;
         let known: Option<BTreeSet<String>> = tools.map(|tools| {
             let built_in = Manifest::built_in().into_iter();
-            built_in.chain(tools.into_iter().map(|tool| tool.manifest)).map(|tool| tool.name.to_string()).collect()
+            built_in.chain(tools.into_iter().map(|tool| tool.base.manifest)).map(|tool| tool.name.to_string()).collect()
         });
         let mut exit = Exit::Done;
         let mut reports = Vec::new();

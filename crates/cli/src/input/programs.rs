@@ -11,7 +11,7 @@ use crate::input::tools_file::{Tool, invalid_error};
 /// Checks that every program can run on this machine, and reports all that cannot. `name` is the tools file.
 pub(crate) fn check_all(name: &str, tools: &[Tool]) -> anyhow::Result<()> {
     let mut errors = Vec::new();
-    for Tool { manifest, command, options, .. } in tools {
+    for antfarm_cli_support::Tool { manifest, command, options, .. } in tools.iter().map(|tool| &tool.base) {
         let mut problems = options.unusable_paths();
         if let Some(program) = command.iter().flatten().next() {
             problems.extend(check(program, Some(options)).err().map(|why| format!("command: {why}")));

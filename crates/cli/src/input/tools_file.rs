@@ -3,10 +3,11 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
-pub(crate) use antfarm_cli_support::Tool;
+use antfarm_cli_support::Tool as BaseTool;
+use antfarm_client::views::ToolDefinition;
 use antfarm_forager::{OnMasked, ProgramOptions, Template};
 use antfarm_model::document::{BackoffDocument, ManifestDocument, disconnect_grace, tool_limits};
-use antfarm_model::{CostClass, EffectClass, Fault, Manifest, Name, OutputFormat, SHELL_TOOL, Span};
+use antfarm_model::{CostClass, EffectClass, Fault, Manifest, Name, OutputFormat, Resources, SHELL_TOOL, Span};
 use serde::Deserialize;
 
 use crate::exit::Stop;
@@ -19,6 +20,31 @@ const EXAMPLE: &str = r#"a tool looks like this:
   command = ["tr", "a-z", "A-Z"]   # a program and its arguments; ./NAME stands beside this file
   cost_class = "cpu"               # or "io", "model"
   effects = "pure"                 # or "idempotent", "guarded", "irrevocable""#;
+
+/// A tool as its file defines it.
+#[derive(Debug)]
+pub(crate) struct Tool {
+    /// The fields of the released type, which cannot grow.
+    pub(crate) base: BaseTool,
+    resources: Resources,
+}
+
+impl Tool {
+    /// The document that declares the tool to a cluster.
+    pub(crate) fn definition(&self) -> ToolDefinition {
+        let mut definition = self.base.definition();
+        definition.resources = self.resources.clone();
+        definition
+    }
+}
+
+impl std::ops::Deref for Tool {
+    type Target = BaseTool;
+
+    fn deref(&self) -> &Self::Target {
+        &self.base
+    }
+}
 
 /// The content of a tools file: one `[tools.NAME]` table per tool.
 #[derive(Deserialize)]
@@ -60,6 +86,8 @@ struct ToolDocument {
     burst: Option<toml::Value>,
     #[serde(default)]
     backoff: BackoffDocument,
+    #[serde(default)]
+    resources: Resources,
 }
 
 /// Reads a file with `[tools.NAME]` tables, in the order of their names.
@@ -67,7 +95,7 @@ pub(crate) fn read(path: &Path) -> anyhow::Result<Vec<Tool>> {
     let (name, text) = Source::read_text(path)?;
     let mut tools = parse(&text).map_err(|errors| located(&name, &text, &errors))?;
     let folder = path.parent().unwrap_or(Path::new(""));
-    for tool in &mut tools {
+    for Tool { base: tool, .. } in &mut tools {
         let command = tool.command.as_deref_mut().unwrap_or_default();
         home::expand_tool(tool.manifest.name.as_str(), command, Some(&mut tool.options), folder)
             .map_err(|why| located(&name, &text, &[why]))?;
@@ -101,6 +129,8 @@ pub(crate) fn read_manifests(path: &Path) -> anyhow::Result<Vec<Tool>> {
     let grace = table.remove("disconnect_grace").map(Span::deserialize_text::<_, String>).transpose();
     let grace = grace.map_err(|error| located(&name, &text, &[format!("disconnect_grace: {error}")]))?;
     let limits = ["max_concurrent", "rate", "burst"].map(|key| table.remove(key));
+    let resources = table.remove("resources").map(Resources::deserialize).transpose();
+    let resources = resources.map_err(|error| located(&name, &text, &[format!("resources: {error}")]))?;
     if table.get("name").and_then(toml::Value::as_str) == Some(SHELL_TOOL) {
         let shell = Manifest::shell();
         table.entry("timeout").or_insert(shell.timeout.to_string().into());
@@ -109,20 +139,20 @@ pub(crate) fn read_manifests(path: &Path) -> anyhow::Result<Vec<Tool>> {
     let document: ManifestDocument = table.try_into().map_err(|error| located(&name, &text, &[error.to_string()]))?;
     let tool = convert(document, grace.as_deref(), limits)
         .map_err(|errors| located(&name, &text, &errors.iter().map(ToString::to_string).collect::<Vec<_>>()))?;
-    Ok(vec![tool])
+    Ok(vec![Tool { base: tool, resources: resources.unwrap_or_default() }])
 }
 
 fn convert(
     document: ManifestDocument,
     grace: Option<&str>,
     [max_concurrent, rate, burst]: [Option<toml::Value>; 3],
-) -> Result<Tool, Vec<Fault>> {
+) -> Result<BaseTool, Vec<Fault>> {
     let rate = rate.map(|value| value.as_str().map_or_else(|| value.to_string(), str::to_owned));
     let [max_concurrent, burst] = [max_concurrent, burst].map(|value| value.map(|value| value.to_string()));
     let limits = tool_limits(max_concurrent.as_deref(), rate.as_deref(), burst.as_deref());
     match (disconnect_grace(grace, document.effects), Manifest::try_from(document), limits) {
         (Ok(disconnect_grace), Ok(manifest), Ok(limits)) => {
-            Ok(Tool { manifest, disconnect_grace, limits, command: None, options: ProgramOptions::default() })
+            Ok(BaseTool { manifest, disconnect_grace, limits, command: None, options: ProgramOptions::default() })
         }
         (grace, manifest, limits) => Err(manifest
             .err()
@@ -167,7 +197,9 @@ fn check(name: &str, tool: ToolDocument) -> Result<Tool, Vec<String>> {
     document.timeout = tool.timeout.unwrap_or(document.timeout);
     document.retries = tool.retries.unwrap_or(document.retries);
     match convert(document, tool.disconnect_grace.as_deref(), [tool.max_concurrent, tool.rate, tool.burst]) {
-        Ok(checked) if errors.is_empty() => Ok(Tool { command: tool.command, options, ..checked }),
+        Ok(checked) if errors.is_empty() => {
+            Ok(Tool { base: BaseTool { command: tool.command, options, ..checked }, resources: tool.resources })
+        }
         Ok(_) => Err(errors),
         Err(more) => {
             errors.extend(more.iter().map(|error| format!("tools.{name}.{}: {}", error.path, error.message)));
@@ -216,6 +248,23 @@ mod tests {
         assert_eq!((ask.manifest.effects, ask.manifest.timeout.0), (EffectClass::Guarded, 120_000));
         assert_eq!(count.command.as_deref(), Some(&["wc".to_owned(), "-w".to_owned()][..]));
         assert_eq!((count.manifest.retries, count.manifest.backoff.max.0), (5, 10_000));
+    }
+
+    #[test]
+    fn a_tool_can_request_resources_in_both_tools_file_formats() {
+        let file = tempfile::NamedTempFile::new().expect("a temporary file");
+        for head in ["[tools.a]", "name = 'a'"] {
+            let read = |amounts: &str| {
+                std::fs::write(&file, format!("{head}\ncost_class = 'cpu'\nresources = {{{amounts}}}"))
+                    .expect("a file");
+                read_manifests(file.path()).map(|tools| tools[0].definition().resources.to_string())
+            };
+            assert_eq!(
+                read("cpus = 0.5, memory = '4GiB', seats = 2").expect("it is valid"),
+                "cpus=0.5, memory=4GiB, seats=2"
+            );
+            assert!(read("cpu = 2").expect_err("it is misspelled").to_string().contains("did you mean cpus?"));
+        }
     }
 
     #[test]

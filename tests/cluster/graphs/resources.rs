@@ -1,0 +1,59 @@
+//! Requests decide where nodes run, and commands and metrics show them beside what was used.
+
+use antfarm_testkit::{Cluster, wait_until};
+use anyhow::ensure;
+use serde_json::json;
+
+use super::limits::{WAIT_FOR_FILE, wait_for_running};
+use crate::commands::explain::wait_for_explanation;
+use crate::support::fixtures::{SHORT_TIMEOUT, array};
+
+const TOO_LARGE: &str = "nodes:
+  a: {tool: fit, resources: {gpus: 9}}
+  b: {graph: {nodes: {c: {tool: fit, resources: {cpus: 5}}}}}";
+
+#[test]
+fn a_foragers_capacity_holds_through_a_failover_and_is_shown_with_demand_and_usage() {
+    let settings = "prefetch = 4\nresources = {cpus = 4, memory = '1GiB', gpus = 0}\n";
+    let cluster = Cluster::spec().script("fit", WAIT_FOR_FILE).foragers(1).slots(8).forager_settings(settings).start();
+    let manifest = "name = 'fit'\ncost_class = 'cpu'\nresources = {cpus = 1.5, memory = '256MiB'}";
+    let _ = cluster.command(&["tool", "apply", "-"]).stdin(manifest).run().exits(0);
+    let shows = |arguments: &[&str], parts: &[&str]| {
+        wait_until(&format!("{parts:?}"), SHORT_TIMEOUT, || {
+            let text =
+                if arguments.is_empty() { cluster.get("/metrics")?.body } else { cluster.antfarm(arguments).stdout };
+            ensure!(parts.iter().all(|part| text.contains(part)), "{text}");
+            Ok(())
+        });
+    };
+    let gate = cluster.scratch().path("gate");
+    cluster.submit(&array("g", "fit", 5, &json!(gate)));
+    wait_for_running(&cluster, "g", 2);
+    cluster.leader().kill();
+    wait_for_explanation(&cluster, "g/each[4]", "no_free_resources");
+    shows(&["forager", "show", "forager-1"], &["3 of 4 cpus", "enforcement"]);
+    shows(
+        &[],
+        &["antfarm_resource_allocated{resource=\"cpus\"} 3\n", "antfarm_resource_waiting{resource=\"cpus\"} 4.5\n"],
+    );
+
+    let schedule = format!("id: s\ncron: 0 0 29 2 *\ngraph:\n  {}", TOO_LARGE.replace('\n', "\n  "));
+    for (command, text) in
+        [(&["submit", "-"][..], format!("id: h\n{TOO_LARGE}")), (&["schedule", "apply", "-"], schedule)]
+    {
+        let warnings = cluster.command(command).stdin(&text).run().exits(0).stderr;
+        let parts = ["nodes.a.resources", "has only gpus=0", "nodes.b.graph.nodes.c.resources", "has only cpus=4"];
+        assert!(parts.iter().all(|part| warnings.contains(part)), "{warnings}");
+    }
+    wait_for_explanation(&cluster, "h/a", "no_forager_with_resources");
+
+    std::fs::write(gate, "").expect("the file can be written");
+    cluster.wait_for_success("g", SHORT_TIMEOUT);
+    shows(&["node", "show", "g/each[0]"], &["cpus=1.5, memory=256MiB", "peak memory", "MEMORY"]);
+    shows(&["tool", "show", "fit"], &["cpus=1.5, memory=256MiB", "requested CPUs"]);
+    let node = cluster.antfarm(&["node", "show", "g/each", "--json"]).exits(0).json();
+    assert!(node["resources"]["used"]["attempts"].as_u64() >= Some(5), "{node}");
+    let series = ["cpu_seconds_total", "requested_cpu_seconds_total", "out_of_memory_total", "peak_memory_bytes"];
+    shows(&[], &series.map(|name| format!("antfarm_tool_{name}{{tool=\"fit\"}}")).each_ref().map(String::as_str));
+    shows(&[], &["antfarm_tool_requested_memory_bytes{tool=\"fit\"} 268435456\n"]);
+}

@@ -93,6 +93,7 @@ impl Resources {
     }
 
     /// Whether no amount is set.
+    #[inline]
     pub fn is_empty(&self) -> bool {
         self.millicpus.or(self.memory_bytes).or(self.gpus).is_none() && self.named.is_empty()
     }
@@ -104,6 +105,7 @@ impl Resources {
 
     /// These amounts, with `defaults` for those that are not set. The result has no zeros.
     #[must_use]
+    #[inline]
     pub fn or(&self, defaults: &Self) -> Self {
         let pick = |own: Option<u64>, default| own.or(default).filter(|amount| *amount > 0);
         let mut named = BTreeMap::new();
@@ -120,6 +122,7 @@ impl Resources {
     }
 
     /// Whether no amount exceeds that of `available`.
+    #[inline]
     pub fn fits(&self, available: &Self) -> bool {
         let fits = |own: Option<u64>, other: Option<u64>| own.unwrap_or(0) <= other.unwrap_or(0);
         fits(self.millicpus, available.millicpus)

@@ -35,7 +35,8 @@ impl Allocations {
 
     /// A forager's capacity without what is allocated.
     pub(crate) fn unallocated(&self, forager: &ForagerRecord) -> Option<Resources> {
-        Some(forager.capacity.as_ref()?.resources.minus(&self.allocated(forager.no)))
+        let capacity = &forager.capacity.as_ref()?.resources;
+        Some(self.allocated.get(&forager.no).map_or_else(|| capacity.clone(), |allocated| capacity.minus(allocated)))
     }
 
     pub(crate) fn allocate(&mut self, forager: ForagerNo, request: &Resources, attempts: u32) {

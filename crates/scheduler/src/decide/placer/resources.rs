@@ -158,16 +158,14 @@ impl Placer<'_> {
     ) -> Option<ForagerNo> {
         let ledger = self.ledger();
         let accepted = |no| self.may_take(class, subqueue, no) && fit(&self.spare(ledger, no));
-        match subqueue.pin {
-            Some(_) => self.pinned(subqueue).filter(|no| *no >= from && accepted(*no)),
-            None => {
-                let mut freed =
-                    ledger.freed.iter().filter(|(no, spare)| is_within(size, spare) && *no >= from).map(|(no, _)| *no);
-                let freed = freed.find(|no| accepted(*no));
-                let other = ledger.spare.first(from, size, |no| freed.is_some_and(|freed| freed <= no) || accepted(no));
-                freed.into_iter().chain(other).min()
-            }
+        if subqueue.pin.is_some() {
+            return self.pinned(subqueue).filter(|no| *no >= from && accepted(*no));
         }
+        let mut freed =
+            ledger.freed.iter().filter(|(no, spare)| is_within(size, spare) && *no >= from).map(|(no, _)| *no);
+        let freed = freed.find(|no| accepted(*no));
+        let other = ledger.spare.first(from, size, |no| freed.is_some_and(|freed| freed <= no) || accepted(no));
+        freed.into_iter().chain(other).min()
     }
 
     /// Whether a forager has the tool, the labels, the file support and the wanted slot or room.

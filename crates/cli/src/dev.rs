@@ -11,6 +11,7 @@ mod leader;
 mod outputs;
 mod resources;
 mod scheduling;
+mod stalled;
 
 use std::path::{Path, PathBuf};
 

@@ -1,11 +1,12 @@
 //! Requests decide where nodes run, and commands and metrics show them beside what was used.
 
-use antfarm_testkit::{Cluster, wait_until};
+use antfarm_testkit::{Cluster, Scratch, wait_until};
 use anyhow::ensure;
 use serde_json::json;
 
 use super::limits::{WAIT_FOR_FILE, wait_for_running};
 use crate::commands::explain::wait_for_explanation;
+use crate::support::dev_cluster::Dev;
 use crate::support::fixtures::{SHORT_TIMEOUT, array};
 
 const TOO_LARGE: &str = "nodes:
@@ -56,4 +57,18 @@ fn a_foragers_capacity_holds_through_a_failover_and_is_shown_with_demand_and_usa
     let series = ["cpu_seconds_total", "requested_cpu_seconds_total", "out_of_memory_total", "peak_memory_bytes"];
     shows(&[], &series.map(|name| format!("antfarm_tool_{name}{{tool=\"fit\"}}")).each_ref().map(String::as_str));
     shows(&[], &["antfarm_tool_requested_memory_bytes{tool=\"fit\"} 268435456\n"]);
+}
+
+#[test]
+fn dev_exec_says_why_a_node_that_is_too_large_does_not_start() {
+    let scratch = Scratch::new();
+    let graph = scratch.write("g.yaml", "{id: g, nodes: {a: {tool: noop, resources: {seats: 1}}}}");
+    let dev = Dev::start(&["--queens", "1", "--exec", graph.to_str().expect("UTF-8")]);
+    wait_until("the warning", SHORT_TIMEOUT, || {
+        let text = dev.running.stderr();
+        ensure!(text.contains("g/a cannot start: no forager is large enough") && text.contains("--resource"), "{text}");
+        Ok(())
+    });
+    dev.running.interrupt();
+    let _ = dev.running.finish().exits(1);
 }

@@ -9,6 +9,7 @@ use antfarm_client::{Client, Page};
 use serde_json::{Value, json};
 
 use super::outputs::Outputs;
+use super::stalled;
 use crate::console::Console;
 use crate::escape;
 use crate::exit::{Exit, Stop};
@@ -94,7 +95,10 @@ pub(super) async fn run(
     let mut graphs = Vec::new();
     let mut summaries = Vec::new();
     for (submission, submitted) in submissions.iter().zip(submitted) {
-        let finished = watch::until_ended(client.watch_submitted(submitted), client, console).await?;
+        let finished = tokio::select! {
+            finished = watch::until_ended(client.watch_submitted(submitted), client, console) => finished?,
+            never = Box::pin(stalled::warn(client, submission.graph.id.as_str(), console)) => match never {},
+        };
         let summary = Summary {
             attempts: attempts(client, &finished.graph).await?,
             results: last_results(client, submission).await,

@@ -76,6 +76,7 @@ fn waits_for_turn(reason: &Reason, is_assigning: bool) -> bool {
     matches!(
         reason,
         Reason::NoFreeSlot { .. }
+            | Reason::NoFreeResources { .. }
             | Reason::InQueue { .. }
             | Reason::FairShare { .. }
             | Reason::ToolAtLimit { .. }

@@ -6,14 +6,15 @@ use antfarm_api::AlarmName;
 use antfarm_api::views::Alarm;
 use antfarm_client::Ask;
 use antfarm_model::document::ManifestDocument;
-use antfarm_model::{CostClass, EffectClass, Manifest, Name};
-use antfarm_protocol::{Hello, Outcome, TaskResult};
+use antfarm_model::{CostClass, EffectClass, Enforcement, Manifest, Name, ProtocolLevel};
+use antfarm_protocol::{Extension, ForagerResources, Hello, Outcome, TaskResult};
 use antfarm_storage::LogEngine;
 use serde_json::json;
 use tokio::time::{Instant, sleep};
 
 use crate::cluster::{Cluster, WAIT_TIMEOUT, read};
 use crate::forager::{Forager, hello};
+use crate::producer::LONG_LEASE;
 use crate::storage_failure::assigned;
 
 pub(crate) const POLL_INTERVAL: Duration = Duration::from_millis(500);
@@ -153,4 +154,24 @@ async fn an_unknown_outcome_raises_an_alarm_until_an_operator_decides_it() {
         .await
         .expect("it needs a decision");
     wait_until_cleared(&cluster, 1).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_request_raises_an_alarm_only_if_no_forager_could_ever_hold_it() {
+    let cluster = Cluster::of(1, &LONG_LEASE).await;
+    let submit = async |id: &str, cpus: u32| {
+        let graph = format!("{{id: {id}, nodes: {{a: {{tool: echo, resources: {{cpus: {cpus}}}}}}}}}");
+        cluster.client().submit(graph, "application/yaml").await.expect("it is valid");
+    };
+    submit("runs", 2).await;
+    submit("queued", 2).await;
+    let mut forager = Forager::connect_at_level(&cluster, 1, ProtocolLevel::V3).await;
+    let capacity = "cpus=2".parse().expect("a valid amount");
+    forager.send_extension(&Extension::Capacity(ForagerResources { capacity, enforcement: Enforcement::None })).await;
+    forager.send(Hello { slots: 4, ..hello("f") }).await;
+    while !matches!(forager.frame().await.0, Some(Extension::Resources(_))) {}
+    submit("huge", 64).await;
+    // The alarm names the first instance that has waited too long.
+    let alarm = wait_until_raised(&cluster, 1, AlarmName::WorkUnassigned, None).await;
+    assert!(alarm.message.starts_with("huge/a "), "{alarm:?}");
 }

@@ -104,10 +104,12 @@ fn the_reference_pages_document_every_field_of_a_graph_and_a_manifest() {
         let text = std::fs::read_to_string(root().join(path)).expect("it is committed");
         serde_json::from_str::<serde_json::Value>(&text).expect("it is JSON")
     };
-    let (graph, api) = (read("crates/model/graph.schema.json"), read("crates/api/openapi.json"));
+    let (graph, mut api) = (read("crates/model/graph.schema.json"), read("crates/api/openapi.json"));
+    let tool = api["components"]["schemas"]["Tool"]["properties"].as_object_mut().expect("a tool has fields");
+    tool.retain(|_, field| field["readOnly"] != true); // only in responses
     for (page, schema) in [("docs/graphs.md", &graph), ("docs/tools.md", &api["components"]["schemas"]["Tool"])] {
-        let (mut fields, text) = (schema_fields(schema), &file(page).text);
-        fields.retain(|field| field != "open_attempts"); // only in responses
+        let (fields, text) = (schema_fields(schema), &file(page).text);
+
         assert!(fields.len() > 5, "{page}: {fields:?}");
         let is_named =
             |field: &String| [format!("`{field}"), format!("{field}:")].iter().any(|form| text.contains(form));

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use antfarm_model::{CostClass, ForagerNo, Resources};
+use antfarm_planted::{Bug, planted};
 
 use super::size::{DIMENSIONS, Size, upper_bound};
 use crate::collections::{ZoneMap, of_map};
@@ -36,7 +37,8 @@ impl Allocations {
     /// A forager's capacity without what is allocated.
     pub(crate) fn unallocated(&self, forager: &ForagerRecord) -> Option<Resources> {
         let capacity = &forager.capacity.as_ref()?.resources;
-        Some(self.allocated.get(&forager.no).map_or_else(|| capacity.clone(), |allocated| capacity.minus(allocated)))
+        let allocated = self.allocated.get(&forager.no).filter(|_| !planted(Bug::CapacityNotChecked));
+        Some(allocated.map_or_else(|| capacity.clone(), |allocated| capacity.minus(allocated)))
     }
 
     pub(crate) fn allocate(&mut self, forager: ForagerNo, request: &Resources, attempts: u32) {

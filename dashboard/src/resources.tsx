@@ -42,9 +42,9 @@ export function Allocation({ of }: { of: Schemas["ForagerResources"] }): JSX.Ele
   );
 }
 
-function averageCpus({ cpu_ms, requested_cpu_ms, run_ms }: Usage): string {
+function averageCpus({ cpu_ms, requested_cpu_us, run_ms }: Usage): string {
   const cpus = (ms: number): number => Number((ms / Math.max(run_ms, 1)).toFixed(2));
-  return `${cpus(cpu_ms)}${requested_cpu_ms > 0 ? ` of ${cpus(requested_cpu_ms)}` : ""}`;
+  return `${cpus(cpu_ms)}${requested_cpu_us > 0 ? ` of ${cpus(requested_cpu_us / 1_000)}` : ""}`;
 }
 
 function peakMemory({ peak_memory_bytes, requested_memory_bytes }: Usage): string {

@@ -95,7 +95,7 @@ pub(crate) fn usage_summary(totals: &antfarm_scheduler::UsageTotals) -> antfarm_
         attempts: totals.attempts,
         cpu_ms: totals.cpu_ms,
         run_ms: totals.run_ms,
-        requested_cpu_ms: totals.requested_cpu_ms,
+        requested_cpu_us: totals.requested_cpu_us,
         peak_memory_bytes: totals.peak_memory_bytes,
         requested_memory_bytes: totals.requested_memory_bytes,
         out_of_memory: totals.out_of_memory,

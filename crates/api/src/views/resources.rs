@@ -76,8 +76,8 @@ pub struct UsageSummary {
     pub cpu_ms: u64,
     /// Their running time in milliseconds.
     pub run_ms: u64,
-    /// Their running time, multiplied by the CPUs that each requested.
-    pub requested_cpu_ms: u64,
+    /// Their running time in microseconds, multiplied by the CPUs that each requested.
+    pub requested_cpu_us: u64,
     /// The highest memory use of any of them.
     pub peak_memory_bytes: u64,
     /// The largest memory request of any of them.

@@ -265,6 +265,11 @@ fn misplaced_keys(file: &Table) -> Vec<String> {
     ];
     const TOP_LEVEL_HINT: &str = "if this is a top-level key, move it above the first [table]";
     let mut errors = Vec::new();
+    for key in
+        ["slots", "prefetch"].into_iter().filter(|key| file.get("resources").is_some_and(|it| it.get(key).is_some()))
+    {
+        errors.push(format!("resources.{key}: is not a resource; {TOP_LEVEL_HINT}"));
+    }
     for (name, tool) in file.get("tools").and_then(Value::as_table).into_iter().flatten() {
         let Some(tool) = tool.as_table() else {
             errors.push(format!("tools.{name}: must be a table; {TOP_LEVEL_HINT}"));
@@ -291,6 +296,13 @@ mod tests {
 
     fn parse(scheme: &str, rest: &str) -> Result<(ForagerConfig, ForagerOptions), ConfigError> {
         ForagerConfig::parse_with_options(&format!("name = 'f'\ndata_dir = 'd'\nqueens = ['{scheme}q:1']\n{rest}"))
+    }
+
+    #[test]
+    fn slots_below_the_resources_header_are_refused() {
+        assert!(
+            parse("http://", "[resources]\nslots = 32").is_err_and(|error| error.to_string().contains("move it above"))
+        );
     }
 
     #[test]

@@ -31,7 +31,11 @@ impl TreeMemory {
         let read = |id| read(id).or_else(|| threads(id).ok()?.into_iter().find_map(read));
         let all: BTreeMap<_, _> = parents.keys().filter_map(|id| Some((*id, read(*id)?))).collect();
         // Between `vfork` and `exec`, a child shows its parent's address space as its own.
-        let is_own = |id, counters: Counters| all.get(&parents[id]).is_none_or(|(_, parent)| *parent != counters);
+        let root_space = Counters::of(root).map(|counters| counters.address_space);
+        let is_own = |id, counters: Counters| match all.get(&parents[id]) {
+            Some((_, parent)) => *parent != counters,
+            None => Some(counters.address_space) != root_space, // also after a plain `fork` by the sentry
+        };
         Self(all.iter().filter(|(id, (_, counters))| is_own(*id, *counters)).map(|(_, process)| *process).collect())
     }
 
@@ -85,4 +89,27 @@ fn read(id: u32, file: &str) -> String {
 fn bytes(text: &str, name: &str) -> Option<u64> {
     let kib = text.lines().find_map(|line| line.strip_prefix(name))?.strip_suffix("kB")?;
     kib.trim().parse::<u64>().ok()?.checked_mul(1 << 10)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::io::Read;
+    use std::process::{Command, Stdio};
+
+    use super::*;
+
+    #[test]
+    fn a_child_does_not_count_while_it_is_still_a_copy_of_the_root() {
+        let mut command = Command::new("sh");
+        let mut root = command
+            .args(["-c", "(echo; read -r line); :"])
+            .stdin(Stdio::piped())
+            .stdout(Stdio::piped())
+            .spawn()
+            .expect("sh starts");
+        root.stdout.take().expect("it is piped").read_exact(&mut [0]).expect("the child writes a line");
+        let seen = (descendants(root.id()).len(), TreeMemory::below(root.id()).at_most());
+        root.wait().expect("it exits at the end of its input");
+        assert_eq!(seen, (1, 0));
+    }
 }

@@ -100,12 +100,14 @@ impl WrittenNode<'_> {
         Name::new(self.tree.field("pin")?.as_str()?).ok()
     }
 
-    /// The amounts in its `resources` and its graph's `defaults`, except those that a parameter sets.
+    /// The amounts in its `resources` and the `defaults` around it, except those that a parameter sets.
     pub fn resources(&self) -> Option<Resources> {
         let read = |tree| resources::read(Place { tree, path: self.path }, &mut Errors::default());
-        let defaults = std::iter::successors(Some(self), |node| node.parent)
-            .find_map(|node| node.graph.field("defaults")?.field("resources"));
-        resources::with_defaults(self.tree.field("resources").and_then(read).as_ref(), defaults.and_then(read).as_ref())
+        let nodes = std::iter::successors(Some(self), |node| node.parent);
+        let defaults = nodes.filter_map(|node| node.graph.field("defaults")?.field("resources")).filter_map(read);
+        defaults.fold(self.tree.field("resources").and_then(read), |own, outer| {
+            resources::with_defaults(own.as_ref(), Some(&outer))
+        })
     }
 
     /// The valid labels in its `requires`.

@@ -1,5 +1,6 @@
 //! Reads and writes resources as people write them.
 
+use std::collections::BTreeSet;
 use std::fmt;
 use std::str::FromStr;
 
@@ -27,7 +28,7 @@ pub enum InvalidResource {
     #[error(transparent)]
     Size(#[from] InvalidSize),
     /// The amount of memory is too small for any program.
-    #[error("memory must be 0 or at least {MIN_MEMORY}; write it with a unit, such as 512MiB")]
+    #[error("memory must be 0 or at least {MIN_MEMORY}, such as 512MiB; a bare number counts bytes")]
     TooLittleMemory,
     /// The number of CPUs is not a decimal number.
     #[error("cpus must be a number with at most three decimals, such as 2 or 0.5, not {0:?}")]
@@ -58,7 +59,14 @@ impl FromStr for Resource {
             "cpus" | "cpu" | "cores" | "vcpus" | "ncpus" | "num_cpus" => Self::Cpus,
             "memory" | "mem" | "ram" | "mem_mb" | "mem_gb" | "memory_mb" => Self::Memory,
             "gpus" | "gpu" | "ngpus" | "num_gpus" => Self::Gpus,
-            _ => return Ok(Self::Named(name)),
+            other => {
+                let letters = |text: &str| (text.len(), text.bytes().collect::<BTreeSet<_>>());
+                let meant = [Self::Cpus, Self::Memory, Self::Gpus]
+                    .into_iter()
+                    .find(|it| letters(it.as_str()) == letters(other));
+                let Some(meant) = meant else { return Ok(Self::Named(name)) };
+                meant
+            }
         };
         if built_in.as_str() == text { Ok(built_in) } else { Err(InvalidResource::Misspelled(name, built_in)) }
     }

@@ -38,6 +38,23 @@ fn each_item_of_a_sub_graph_can_have_its_own_size() {
 }
 
 #[test]
+fn a_sub_graph_inherits_each_default_amount_that_it_does_not_set() {
+    let text = "{id: g, defaults: {resources: {cpus: 2, memory: 80MiB}}, \
+        nodes: {a: {graph: {defaults: {resources: {cpus: 1, gpus: 1}}, nodes: {b: {tool: t}}}}}}";
+    let graph =
+        document::read_graph(text.as_bytes(), &Limits::default(), &ReadOptions::default()).expect("it is valid");
+    let child = document::read_child(graph.nodes[0].sub_graph().expect("it has one"), "null", &Limits::default());
+    assert_eq!(request(&child.expect("it is valid")), "cpus=1, memory=80MiB, gpus=1");
+}
+
+#[test]
+fn swapped_letters_in_a_built_in_name_are_refused() {
+    for (name, meant) in [("cups", "cpus?"), ("gups", "gpus?"), ("memroy", "memory?")] {
+        assert!(name.parse::<Resource>().is_err_and(|error| error.to_string().ends_with(meant)), "{name}");
+    }
+}
+
+#[test]
 fn errors_in_resources_name_their_place() {
     check(
         "id: g
@@ -48,7 +65,7 @@ nodes:
   d: {approval: {prompt: go}, resources: {cpus: 1}}",
         &expect![[r#"
             3:28: nodes.a.resources.cpu: cpu is not a resource; did you mean cpus?
-            3:44: nodes.a.resources.memory: memory must be 0 or at least 1MiB; write it with a unit, such as 512MiB
+            3:44: nodes.a.resources.memory: memory must be 0 or at least 1MiB, such as 512MiB; a bare number counts bytes
             3:53: nodes.a.resources.gpus: gpus must be a whole number of 0 or more, not "0.5"
             4:34: nodes.b.resources.cpus: cpus must be a number with at most three decimals, such as 2 or 0.5, not "500m"
             4:48: nodes.b.resources.memory: invalid size "4G": the unit could be binary or decimal; did you mean 4GiB or 4GB?

@@ -45,10 +45,11 @@ fn sample<'a>((resource, amount): (&'a Resource, &u128)) -> (&'a str, f64) {
 
 fn add_usage(page: &mut Page, state: &State) {
     let of = |value: fn(&UsageTotals) -> u64| state.usage_totals().map(move |(tool, it)| (tool.as_str(), value(it)));
-    let seconds = |value| of(value).map(|(tool, ms)| (tool, Duration::from_millis(ms)));
-    page.counters("antfarm_tool_cpu_seconds_total", "CPU time of a tool's programs.", "tool", seconds(|it| it.cpu_ms));
+    let used = of(|it| it.cpu_ms).map(|(tool, ms)| (tool, Duration::from_millis(ms)));
+    let requested = of(|it| it.requested_cpu_us).map(|(tool, us)| (tool, Duration::from_micros(us)));
+    page.counters("antfarm_tool_cpu_seconds_total", "CPU time of a tool's programs.", "tool", used);
     let help = "Running time of a tool's programs, multiplied by their requested CPUs.";
-    page.counters("antfarm_tool_requested_cpu_seconds_total", help, "tool", seconds(|it| it.requested_cpu_ms));
+    page.counters("antfarm_tool_requested_cpu_seconds_total", help, "tool", requested);
     let help = "Attempts that were killed at their memory limit.";
     page.counters("antfarm_tool_out_of_memory_total", help, "tool", of(|it| it.out_of_memory));
     let help = "Highest memory use of any attempt of a tool.";

@@ -35,7 +35,7 @@ impl fmt::Display for Shortage {
             return write!(f, "it requests {}, and no forager for it has reported its resources", self.request);
         };
         let short: Resources = self.request.minus(has).amounts().map(|(it, _)| (it.clone(), has.amount(&it))).collect();
-        write!(f, "it requests {}, and {forager} has only {short}", self.request)
+        write!(f, "it requests {}, and the best match, {forager}, has only {short}", self.request)
     }
 }
 
@@ -73,6 +73,7 @@ pub(super) fn change(reserved_for: Option<&str>, path: &str) -> String {
     match reserved_for {
         Some(own) if own == path => "attempts there end; the forager is reserved for it".to_owned(),
         Some(other) => format!("attempts end; that forager keeps resources free for {other}"),
-        None => "attempts end; if smaller nodes keep overtaking it, a forager is reserved for it".to_owned(),
+        None => "attempts end; nodes before it in the order go first, and later ones overtake it for a bounded time"
+            .to_owned(),
     }
 }

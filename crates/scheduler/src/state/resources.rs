@@ -42,7 +42,7 @@ pub struct UsageTotals {
     /// Their running time.
     pub run_ms: u64,
     /// Their running time, multiplied by the CPUs that each requested.
-    pub requested_cpu_ms: u64,
+    pub requested_cpu_us: u64,
     /// The highest memory use of any of them.
     pub peak_memory_bytes: u64,
     /// The largest memory request of any of them.
@@ -54,12 +54,12 @@ pub struct UsageTotals {
 impl UsageTotals {
     /// Counts one more attempt.
     pub fn add(&mut self, usage: &ResourceUsage, request: &Resources) {
-        let requested = usage.run_ms.saturating_mul(request.millicpus.unwrap_or(0)) / 1_000;
+        let requested = usage.run_ms.saturating_mul(request.millicpus.unwrap_or(0));
         *self = Self {
             attempts: self.attempts.saturating_add(1),
             cpu_ms: self.cpu_ms.saturating_add(usage.cpu_ms),
             run_ms: self.run_ms.saturating_add(usage.run_ms),
-            requested_cpu_ms: self.requested_cpu_ms.saturating_add(requested),
+            requested_cpu_us: self.requested_cpu_us.saturating_add(requested),
             peak_memory_bytes: self.peak_memory_bytes.max(usage.peak_memory_bytes),
             requested_memory_bytes: self.requested_memory_bytes.max(request.memory_bytes.unwrap_or(0)),
             out_of_memory: self.out_of_memory.saturating_add(usage.out_of_memory.into()),

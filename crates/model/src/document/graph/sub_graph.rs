@@ -21,6 +21,9 @@ use crate::{Fault, GraphDefinition, Limits, Name, NodeDefinition, NodeNo, SubGra
 /// The room in a child's names for an index and its dot.
 const INDEX_LENGTH: usize = 10;
 
+/// More than the fields of any valid `defaults` or `resources`.
+const MAX_INHERITED: usize = 64;
+
 /// Where a graph stands among sub-graphs.
 #[derive(Clone, Copy)]
 pub(super) struct Nesting<'n> {
@@ -114,15 +117,23 @@ fn nodes_of<'t>(graph: &'t Tree<'t>) -> impl Iterator<Item = (&'t str, &'t Tree<
 }
 
 fn inherit<'t>(graph: &mut Vec<(Key<'t>, Tree<'t>)>, defaults: Option<&Tree<'t>>) {
-    let Some(outer @ Tree { value: Value::Map(inherited), position }) = defaults else { return };
+    let Some(outer @ Tree { value: Value::Map(_), position }) = defaults else { return };
     match graph.iter_mut().find(|(key, _)| key.text == "defaults") {
-        Some((_, own)) => {
-            let missing: Vec<_> = inherited.iter().filter(|(key, _)| own.field(&key.text).is_none()).cloned().collect();
-            if let Value::Map(entries) = &mut own.value {
-                entries.extend(missing);
-            }
-        }
+        Some((_, own)) => add_missing(own, outer),
         None => graph.push((Key { text: "defaults".into(), position: *position }, outer.clone())),
+    }
+}
+
+/// Copies the fields of `outer` that `own` lacks, and likewise the amounts in their `resources`.
+fn add_missing<'t>(own: &mut Tree<'t>, outer: &Tree<'t>) {
+    let (Value::Map(entries), Value::Map(inherited)) = (&mut own.value, &outer.value) else { return };
+    let is_written = |tree: &Tree<'_>| tree.field("$param").is_none();
+    for (key, value) in inherited.iter().take(MAX_INHERITED) {
+        match entries.iter_mut().find(|(own, _)| own.text == key.text) {
+            Some((_, own)) if key.text == "resources" && is_written(own) => add_missing(own, value),
+            Some(_) => {}
+            None => entries.push((key.clone(), value.clone())),
+        }
     }
 }
 

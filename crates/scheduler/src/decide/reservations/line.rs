@@ -30,7 +30,9 @@ impl<'a> Planner<'a> {
         let claim = |waiting: &Waiting| {
             unclaimed.borrow_mut().extract_if(.., |host| self.could_run(host, waiting)).take(group).count() > 0
         };
-        for waiting in all.iter().filter_map(|one| self.waiting(one.instance)).filter(|it| it.class == class) {
+        // A reservation without a forager claims its group in turn, so that it does not delay a more urgent instance.
+        let named = all.iter().filter(|one| one.forager.is_some());
+        for waiting in named.filter_map(|one| self.waiting(one.instance)).filter(|it| it.class == class) {
             claim(&waiting);
         }
         let mut lines: Vec<_> = (self.state.index.ready.all_subqueues(class))
@@ -42,9 +44,11 @@ impl<'a> Planner<'a> {
         while let Some(Reverse(((_, QueueItem { instance, .. }), at))) =
             heads.pop().filter(|_| !unclaimed.borrow().is_empty())
         {
-            if all.iter().all(|one| one.instance != instance)
+            let known = all.iter().find(|one| one.instance == instance);
+            if known.is_none_or(|known| known.forager.is_none())
                 && let Some(waiting) = self.waiting(instance)
                 && claim(&waiting)
+                && known.is_none()
                 && !self.fits_anywhere(&waiting)
             {
                 all.push(Reservation { instance, request: waiting.request, since: self.now.elapsed, forager: None });

@@ -154,11 +154,11 @@ fn explain_names_what_is_short() {
     cluster.submit(&format!("{{id: g, nodes: {{{text}}}}}")).expect("it is valid");
     assert_eq!(cluster.placed(), ["g/runs to f1"]);
     expect![[r"
-        no_free_resources: it requests cpus=1, memory=10GiB, and f1 has only memory=6GiB to spare
-          → attempts end; if smaller nodes keep overtaking it, a forager is reserved for it
-        no_forager_with_resources: no forager is large enough: it requests cpus=4, memory=1GiB, gpus=1, and f1 has only gpus=0
+        no_free_resources: it requests cpus=1, memory=10GiB, and the best match, f1, has only memory=6GiB to spare
+          → attempts end; nodes before it in the order go first, and later ones overtake it for a bounded time
+        no_forager_with_resources: no forager is large enough: it requests cpus=4, memory=1GiB, gpus=1, and the best match, f1, has only gpus=0
           → start a larger forager, set `[resources]` on one, or request less
-        no_forager_with_resources: no forager is large enough: it requests cpus=4, and f0 has only cpus=2
+        no_forager_with_resources: no forager is large enough: it requests cpus=4, and the best match, f0, has only cpus=2
           → start a larger forager, set `[resources]` on one, or request less
         no_forager_with_resources: no forager is large enough: it requests cpus=1, and no forager for it has reported its resources
           → start a larger forager, set `[resources]` on one, or request less

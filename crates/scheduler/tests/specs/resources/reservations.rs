@@ -128,3 +128,13 @@ fn a_restore_frees_all_resources_and_keeps_the_requests() {
     assert!(cluster.state.allocated(F).is_empty() && cluster.state.reservations().is_empty());
     assert_eq!(cluster.state.request_of(cluster.id("large", "a")), "cpus=4".parse().ok());
 }
+
+#[test]
+fn a_more_urgent_node_gets_its_reservation_without_waiting_for_an_older_one() {
+    let mut cluster = cluster(&["cpus=4"]);
+    cluster.sized("small", 99, "cpus: 1");
+    cluster.placed();
+    cluster.submit("{id: urgent, nodes: {a: {tool: work, deadline: 1h, resources: {cpus: 4}}}}").expect("it is valid");
+    cluster.placed();
+    assert_eq!(cluster.state.reservations().last().map(|it| it.instance), Some(cluster.id("urgent", "a")));
+}

@@ -27,7 +27,7 @@ fn usage_counts_once_and_survives_a_retry_a_snapshot_and_the_archive() {
         attempts: 1,
         cpu_ms: 700,
         run_ms: 1_000,
-        requested_cpu_ms: 2_000,
+        requested_cpu_us: 2_000_000,
         peak_memory_bytes: 5,
         requested_memory_bytes: 1 << 30,
         out_of_memory: 1,

@@ -88,6 +88,7 @@ pub(crate) async fn show(
     }
     api.explain_transfer(instance, &explained.reason, &mut view);
     api.explain_lost_input(&id, instance, &explained.reason, &mut view);
+    api.explain_memory_kill(instance, &mut view);
     if is_masked && state == InstanceState::Succeeded {
         view.explanation += MASKED;
         view.change = Some(AVOID_MASKING.to_owned());

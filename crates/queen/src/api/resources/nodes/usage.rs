@@ -1,9 +1,10 @@
 //! A node's request beside what its programs used.
 
-use antfarm_api::views::{AttemptUsage, NodeResources};
+use antfarm_api::views::{AttemptUsage, ExplanationView, NodeResources};
 use antfarm_model::ResourceUsage;
-use antfarm_scheduler::UsageTotals;
+use antfarm_scheduler::{InstanceId, InstanceState, UsageTotals};
 
+use crate::api::Api;
 use crate::api::resources::graphs::snapshot::{GraphSnapshot, NodeRef};
 use crate::convert;
 
@@ -28,5 +29,19 @@ impl GraphSnapshot {
         }
         let used = (totals.attempts > 0).then(|| convert::usage_summary(&totals));
         NodeResources { request: (!request.is_empty()).then(|| (&request).into()), used, attempts }
+    }
+}
+
+impl Api {
+    /// Replaces the advice to retry an instance that has failed at its memory limit.
+    pub(super) fn explain_memory_kill(&self, id: InstanceId, view: &mut ExplanationView) {
+        let usage = self.shared.replica.read(|state| {
+            let (_, instance) = state.instance(id).filter(|(_, it)| it.state == InstanceState::Failed)?;
+            instance.usage(instance.closed.last()?.fence)
+        });
+        if usage.is_some_and(|usage| usage.out_of_memory) {
+            view.change =
+                Some("a retry has the same limit; raise `resources.memory`, and submit under a new id".into());
+        }
     }
 }

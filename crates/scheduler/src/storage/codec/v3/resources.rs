@@ -49,7 +49,7 @@ frozen! {
         attempts: u64,
         cpu_ms: u64,
         run_ms: u64,
-        requested_cpu_ms: u64,
+        requested_cpu_us: u64,
         peak_memory_bytes: u64,
         requested_memory_bytes: u64,
         out_of_memory: u64,

@@ -13,6 +13,7 @@ mod l10_slow;
 mod l12_maintenance;
 mod l13_no_garbage;
 mod l14_archive;
+mod l15_no_starvation;
 mod l1_leader;
 mod l2_progress;
 mod l3_no_forager;
@@ -74,6 +75,8 @@ mod s45_sub_graphs;
 mod s46_optional;
 mod s47_approvals;
 mod s48_cleanup;
+mod s49_resources;
+mod s50_devices;
 #[cfg(test)]
 mod sample;
 
@@ -163,6 +166,8 @@ const CHECKERS: &[Checker] = &[
     s46_optional::check,
     s47_approvals::check,
     s48_cleanup::check,
+    s49_resources::check,
+    s50_devices::check,
     l1_leader::check,
     l2_progress::check,
     l3_no_forager::check,
@@ -176,6 +181,7 @@ const CHECKERS: &[Checker] = &[
     l12_maintenance::check,
     l13_no_garbage::check,
     l14_archive::check,
+    l15_no_starvation::check,
 ];
 
 /// The checkers that run over all clusters together, including the attempts that a restore has lost.
@@ -190,6 +196,8 @@ const ACROSS_CLUSTERS: &[Checker] = &[
     s35_concurrency::check,
     s36_rate::check,
     s41_needed_objects::check,
+    s49_resources::check,
+    s50_devices::check,
 ];
 
 const FENCING: Checker = |evidence| check_ledger_and_foragers(evidence, s04_fencing::check, facts::fencing);

@@ -14,6 +14,7 @@ mod graph;
 mod ledger;
 mod record;
 mod recorder;
+mod resources;
 mod responses;
 mod restores;
 mod schedule;
@@ -33,6 +34,7 @@ pub(crate) use record::{
     Call, FaultKind, ForagerSeen, Goal, GraphShown, Phase, Plan, QueenStatus, Record, Verdict as DecidedVerdict, What,
 };
 pub(crate) use recorder::{RecordWriter, Recorder};
+pub(crate) use resources::{Allocation, Grant, GrantedStart, Reserved};
 pub(crate) use responses::metric;
 pub(crate) use restores::{Clusters, Restored};
 pub(crate) use schedule::{SCHEDULED_CLEANUP, ScheduleEnd, ScheduleEvent, ScheduleHistory, Skip};

@@ -41,6 +41,7 @@ mod programs;
 mod repairs;
 mod report;
 pub(crate) mod requests;
+mod resources;
 pub(crate) mod restores;
 mod run;
 mod sampler;
@@ -182,6 +183,14 @@ pub(crate) fn history_with_flows(seed: u64) -> Evidence {
     run::run(&Plan::with_features(seed, Features::default().with([Feature::Flows])).only(&[]))
         .expect("it runs")
         .evidence
+}
+
+/// The history of a run with requests for resources, and without faults.
+#[cfg(test)]
+pub(crate) fn history_with_resources() -> Evidence {
+    use features::{Feature, Features};
+    let plan = Plan::with_features(1, Features::default().with([Feature::Resources]));
+    run::run(&plan.only(&[])).expect("it runs").evidence
 }
 
 /// Runs a series of seeds and prints its coverage. Stops at the first violation unless `keep_going` is set.

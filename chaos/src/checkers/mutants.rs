@@ -10,6 +10,7 @@ mod flows;
 mod inside;
 mod limits;
 mod outside;
+mod resources;
 mod responses;
 mod restores;
 mod schedules;

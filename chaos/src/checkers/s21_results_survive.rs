@@ -72,9 +72,14 @@ fn committed_results_are_readable(evidence: &Evidence) -> Result<(), Violation> 
 fn matches_attempt(tool: &Tool, result: &Value, fence: Option<u64>) -> bool {
     match tool {
         Tool::Echo { word } => result == word,
-        Tool::Work | Tool::Labour | Tool::Graced | Tool::Capped | Tool::Paced | Tool::Compute => {
-            fence.is_none() || result["fence"].as_u64() == fence
-        }
+        Tool::Work
+        | Tool::Labour
+        | Tool::Graced
+        | Tool::Capped
+        | Tool::Paced
+        | Tool::Compute
+        | Tool::Train
+        | Tool::Infer => fence.is_none() || result["fence"].as_u64() == fence,
         Tool::Append { .. } | Tool::Sleep { .. } => result.is_null(),
         Tool::Pay | Tool::PayTwice => result.is_null() || fence.is_none() || result["fence"].as_u64() == fence,
     }

@@ -291,6 +291,7 @@ impl Sample {
             exit: None,
             invocation: None,
             files: None,
+            grant: None,
         };
         self.ledger.extend([line(LineKind::Start, at), line(LineKind::End, at + 5)]);
     }

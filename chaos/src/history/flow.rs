@@ -1,5 +1,6 @@
 //! The parts of a workflow that need feature level 3: `if`, sub-graphs, optional nodes, approvals and clean-up.
 
+use antfarm_model::Resources;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
@@ -26,6 +27,7 @@ pub(crate) struct StepFlow {
     pub(crate) action: Option<Action>,
     /// A node of the submitted graph whose outputs this sub-graph passes on, or this node of a child takes.
     pub(crate) import: Option<String>,
+    pub(crate) resources: Resources,
 }
 
 /// What a node does instead of running its tool.

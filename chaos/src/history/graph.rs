@@ -1,6 +1,6 @@
 //! The workload's model of a graph, used to write its document and to check its execution.
 
-use antfarm_model::{OnDeadline, WallTime};
+use antfarm_model::{OnDeadline, Resources, WallTime};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 
@@ -39,6 +39,8 @@ pub(crate) struct NodeSpec {
     /// The value of the label `zone` that the node requires.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) zone: Option<String>,
+    #[serde(default, skip_serializing_if = "Resources::is_empty")]
+    pub(crate) resources: Resources,
 }
 
 /// The tool that a node runs.
@@ -64,6 +66,10 @@ pub(crate) enum Tool {
     Paced,
     /// A pure program, whose attempts may overlap.
     Compute,
+    /// A guarded program whose manifest has `resources`.
+    Train,
+    /// An idempotent program whose manifest has `resources`. It outlasts a quick restart of its forager.
+    Infer,
     /// An irrevocable program.
     Pay,
     /// An irrevocable program whose first attempt exits with status 75, which allows a retry.
@@ -82,6 +88,8 @@ impl Tool {
             Self::Capped => "capped",
             Self::Paced => "paced",
             Self::Compute => "compute",
+            Self::Train => "train",
+            Self::Infer => "infer",
             Self::Pay => "pay",
             Self::PayTwice => "pay-twice",
         }
@@ -94,7 +102,7 @@ impl Tool {
 
     /// Whether the tool writes to the ledger, and may do so while another attempt of its instance runs.
     pub(crate) fn may_overlap(&self) -> bool {
-        *self == Self::Compute
+        matches!(self, Self::Compute | Self::Infer)
     }
 
     pub(crate) fn is_irrevocable(&self) -> bool {
@@ -112,6 +120,8 @@ impl Tool {
             | Self::Capped
             | Self::Paced
             | Self::Compute
+            | Self::Train
+            | Self::Infer
             | Self::Pay
             | Self::PayTwice => {
                 json!({})
@@ -145,6 +155,9 @@ impl GraphSpec {
             if let Some(zone) = &node.zone {
                 document["requires"] = json!({"zone": zone});
             }
+            if !node.resources.is_empty() {
+                document["resources"] = json!(node.resources);
+            }
             if self.bundle.is_some() && node.tool == Tool::Work {
                 document["outputs"] = output_directory(&node.id).into();
             }
@@ -173,7 +186,16 @@ impl NodeSpec {
     /// A node with one instance and no time constraints.
     pub(crate) fn new(id: &str, tool: Tool, after: &[&str]) -> Self {
         let after = after.iter().map(ToString::to_string).collect();
-        Self { id: id.to_owned(), tool, count: None, after, deadline_ms: None, not_before_ms: None, zone: None }
+        Self {
+            id: id.to_owned(),
+            tool,
+            count: None,
+            after,
+            deadline_ms: None,
+            not_before_ms: None,
+            zone: None,
+            resources: Resources::default(),
+        }
     }
 
     /// The node's number of instances.

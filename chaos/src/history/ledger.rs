@@ -3,6 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::files::FileSet;
+use super::resources::Grant;
 
 /// One line of the ledger.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -25,6 +26,9 @@ pub(crate) struct Line {
     /// The files in the program's directory. Set only on the `Start` line of a program with a private directory.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) files: Option<FileSet>,
+    /// The program's resources. Set only on the `Start` line of a program in a run with resources.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) grant: Option<Grant>,
 }
 
 /// The inputs that a program was started with.

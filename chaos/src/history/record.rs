@@ -17,6 +17,7 @@ use super::consensus::{Claim, DiskStep, Membership, Progress};
 use super::event_log::Event;
 use super::files::ObjectEvent;
 use super::graph::GraphSpec;
+use super::resources::Allocation;
 use super::restores::Restored;
 use super::schedule::ScheduleEvent;
 use super::workflow::{Workflow, WorkflowEvent};
@@ -129,6 +130,8 @@ pub(crate) enum What {
     Template { graph: GraphSpec },
     /// `sim`: something happened to the objects of the store.
     Object { event: ObjectEvent },
+    /// `sim`: the leader applied an assignment of attempts with a request.
+    Allocation(Allocation),
     /// `sim`: the cluster and its clients were destroyed. Later records are about the rebuilt cluster.
     Destroyed,
     /// `sim`: the rebuilt cluster has been activated.
@@ -456,6 +459,8 @@ pub(crate) enum Goal {
     Maintenance,
     /// The store and the foragers hold no file that the cluster does not need, timed from the last late write.
     NoGarbage,
+    /// A node that competes with a stream of smaller ones has succeeded, timed from their submission.
+    LargeNodeRuns,
     /// Each finished graph is in the archive once, and unchanged.
     Archived,
     /// Every lost disk or dead voter is replaced, timed from the end of the faults.

@@ -246,6 +246,9 @@ impl Step {
         if let Some(ms) = self.deadline_ms {
             node["deadline"] = format!("{ms}ms").into();
         }
+        if !self.flow.resources.is_empty() {
+            node["resources"] = json!(self.flow.resources);
+        }
         if let Some(producer) = &self.flow.import {
             node["inputs"] = json!([producer]);
         }

@@ -30,6 +30,7 @@ pub(super) enum Feature {
     LostDisks,
     Spares,
     Flows,
+    Resources,
 }
 
 /// Each feature, with the percentage of seeds that draw it. Append new features, so that existing seeds keep their
@@ -56,6 +57,7 @@ const SHARES: &[(Feature, u64)] = &[
     (Feature::LostDisks, 30),
     (Feature::Spares, 15),
     (Feature::Flows, 40),
+    (Feature::Resources, 30),
 ];
 
 /// A set of features.

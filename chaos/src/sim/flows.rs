@@ -30,7 +30,11 @@ pub(super) fn start(harness: &Harness, plan: &Plan) {
     let mut random = Random::new(plan.seed ^ 0xb7a_2c4 ^ harness.first_number());
     for (number, is_first) in OPERATORS.into_iter().zip([true, false]) {
         let token = harness.secret.map(|_| "bootstrap");
-        let setup = FlowSetup { token, has_limits: is_first && plan.limited.is_some() };
+        let setup = FlowSetup {
+            token,
+            has_limits: is_first && plan.limited.is_some(),
+            has_resources: plan.has(Feature::Resources),
+        };
         let context = SimulatedContext::new(harness, format!("operator-{number}"));
         let operator = WorkflowOperator::new(context, random.next()).with_flows(setup);
         let operator = if !is_first && harness.files.is_some() { operator.with_files() } else { operator };

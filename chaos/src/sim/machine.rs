@@ -58,6 +58,7 @@ pub(super) struct Machine {
     limited: Option<LimitsSetup>,
     auto_prefetch: bool,
     self_repair: bool,
+    has_resources: bool,
     /// Records a queen's disk events. Unused on a forager's machine.
     disk_recorder: DiskRecorder,
     disk: SimulatedDisk,
@@ -118,6 +119,7 @@ pub(super) struct MachineParts {
     pub(super) limited: Option<LimitsSetup>,
     pub(super) auto_prefetch: bool,
     pub(super) self_repair: bool,
+    pub(super) has_resources: bool,
     pub(super) files: Option<MachineFiles>,
 }
 
@@ -138,6 +140,7 @@ impl Machine {
             limited,
             auto_prefetch,
             self_repair,
+            has_resources,
             files,
         } = place;
         let health = Health::default();
@@ -171,6 +174,7 @@ impl Machine {
             limited,
             auto_prefetch,
             self_repair,
+            has_resources,
             disk_recorder,
             disk,
             ledger,
@@ -395,7 +399,7 @@ impl Machine {
         if self.retention.get().is_some() { SettingsVariation::Nothing } else { variation }
     }
 
-    fn start_forager(&self, state: &State, process: &SimulatedProcess, config: ForagerConfig) {
+    fn start_forager(&self, state: &State, process: &SimulatedProcess, mut config: ForagerConfig) {
         let (env, net) = (env(process, &self.clocks), net(&self.fabric, self.host));
         let (disk, exits, number) = (Arc::new(self.disk.clone()), self.exits.clone(), self.number);
         let boot_id = format!("{}-{}", self.name, state.boots).into();
@@ -405,6 +409,9 @@ impl Machine {
         options.auto_prefetch = self.auto_prefetch;
         options.allow_shell = self.allow_shell.load(Ordering::Relaxed);
         self.files.iter().for_each(|files| files.configure_forager(&mut options));
+        if self.has_resources {
+            super::resources::configure_forager(&mut config, &mut options, start_number + u32::from(self.host.0));
+        }
         process.spawn(Box::pin(async move {
             let why = match Forager::start_with_options(env, disk, net, host, (config, options)).await {
                 Ok(forager) => {

@@ -6,6 +6,7 @@ use std::time::Duration;
 use super::features::{Feature, Features};
 use super::files::{self, Trouble};
 use super::limits::LimitsSetup;
+use super::resources;
 use super::settings::{self, SettingsVariation};
 use super::slow::{Conditions, ENTRIES_KEPT};
 use crate::history::FaultKind;
@@ -21,7 +22,8 @@ const LONG_STALL: Duration = Duration::from_secs(6);
 /// In a series of seeds, one in this many runs on slow links and disks.
 const SLOW_EVERY: u64 = 20;
 
-const RECONFIGURING: [Feature; 7] = [
+const RECONFIGURING: [Feature; 8] = [
+    Feature::Resources,
     Feature::LostDisks,
     Feature::Spares,
     Feature::Files,
@@ -264,7 +266,7 @@ impl Plan {
                 0
             },
         });
-        files::add_to(plan)
+        resources::add_to(files::add_to(plan))
     }
 
     /// The seed's cluster on slow links and disks. Queens keep few log entries, so that a follower soon needs a

@@ -7,12 +7,14 @@ use std::time::Duration;
 
 use antfarm_env::Env;
 use antfarm_forager::{ProgramCall, ProgramEnd, ProgramSimulator};
+use antfarm_model::ResourceUsage;
 use serde_json::{Value, json};
 
 use super::files::WorkingDirectory;
 use super::ledger::Ledger;
+use super::resources::grant;
 use crate::history::{Invocation, Line, LineKind};
-use crate::work::{FILE_PROGRAMS, LIMITED_PROGRAMS, PROGRAMS};
+use crate::work::{FILE_PROGRAMS, LIMITED_PROGRAMS, PROGRAMS, SIZED_PROGRAMS};
 
 /// The interval between `Tick` lines.
 const TICK: Duration = Duration::from_millis(100);
@@ -39,6 +41,16 @@ impl ProgramSimulator for Programs {
         self.env.clone()
     }
 
+    fn usage(&self, call: &ProgramCall, run_time: Duration) -> Option<ResourceUsage> {
+        let run_ms = super::clock::millis(run_time);
+        grant(call).map(|_| ResourceUsage {
+            cpu_ms: run_ms / 2,
+            run_ms,
+            peak_memory_bytes: 1 << 20,
+            out_of_memory: false,
+        })
+    }
+
     fn run(&self, call: ProgramCall) -> Pin<Box<dyn Future<Output = ProgramEnd> + Send>> {
         let (forager, ledger, env) = (self.forager.clone(), self.ledger.clone(), self.env.clone());
         let directory = self.directory.as_ref().and_then(|root| WorkingDirectory::of(&call.environment, root));
@@ -46,14 +58,15 @@ impl ProgramSimulator for Programs {
             // Use the last argument as the program's name, because a shell command is passed as its shell's last
             // argument.
             let name = call.command.last().map_or("", String::as_str);
-            let mut programs = PROGRAMS.iter().chain(&LIMITED_PROGRAMS).chain(&FILE_PROGRAMS);
+            let mut programs = PROGRAMS.iter().chain(&LIMITED_PROGRAMS).chain(&FILE_PROGRAMS).chain(&SIZED_PROGRAMS);
             let Some(program) = programs.find(|program| program.name == name) else {
                 return ProgramEnd { code: 127, output: String::new() };
             };
             let line = |event, exit| line(&call.environment, &forager, event, exit);
             let invocation = invocation(&call);
             let files = directory.as_ref().map(WorkingDirectory::consume);
-            let start = Line { invocation: invocation.clone(), files, ..line(LineKind::Start, None) };
+            let start =
+                Line { invocation: invocation.clone(), files, grant: grant(&call), ..line(LineKind::Start, None) };
             let write_outputs = |count| directory.iter().for_each(|it| it.write_outputs(&start, count));
             ledger.write(start.clone());
             write_outputs(1);
@@ -127,5 +140,6 @@ fn line(environment: &BTreeMap<String, String>, forager: &str, event: LineKind, 
         exit,
         invocation: None,
         files: None,
+        grant: None,
     }
 }

@@ -1,6 +1,7 @@
 //! Statistics of simulated runs, and the check that they covered every fault and every pair of features.
 
 mod flows;
+mod resources;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -13,6 +14,7 @@ use crate::history::{
     Evidence, FaultKind, ForagerSeen, Goal, Line, LineKind, ObjectEvent, Tool, What, When, WorkflowEvent,
 };
 use flows::{FLOW_EVENTS, flow_events};
+use resources::{RESOURCE_EVENTS, resource_events};
 
 /// The minimum number of seeds for the fault coverage check. With fewer, a kind may be missing by chance.
 const ENOUGH_SEEDS: u64 = 50;
@@ -73,6 +75,8 @@ pub(super) struct Report {
     pub(super) files: [usize; FILE_EVENTS.len()],
     /// How often each of [`FLOW_EVENTS`] occurred.
     pub(super) flows: [usize; FLOW_EVENTS.len()],
+    /// How often each of [`RESOURCE_EVENTS`] occurred.
+    resources: [usize; RESOURCE_EVENTS.len()],
     pub(super) pairs: Pairs,
 }
 
@@ -89,6 +93,7 @@ impl Report {
             features: features(evidence),
             files: file_events(evidence),
             flows: flow_events(evidence),
+            resources: resource_events(evidence),
             pairs: Pairs::of(used(finished)),
             ..Self::default()
         };
@@ -147,6 +152,7 @@ impl Report {
         self.features.iter_mut().zip(other.features).for_each(|(sum, count)| *sum += count);
         self.files.iter_mut().zip(other.files).for_each(|(sum, count)| *sum += count);
         self.flows.iter_mut().zip(other.flows).for_each(|(sum, count)| *sum += count);
+        self.resources.iter_mut().zip(other.resources).for_each(|(sum, count)| *sum += count);
         self.pairs.add(&other.pairs);
     }
 
@@ -173,9 +179,10 @@ impl fmt::Display for Report {
         let features = FEATURES.iter().zip(self.features).map(|(name, count)| format!("{count} {name}"));
         let files = FILE_EVENTS.iter().zip(self.files).map(|(name, count)| format!("{count} {name}"));
         let flows = FLOW_EVENTS.iter().zip(self.flows).map(|(name, count)| format!("{count} {name}"));
+        let resources = RESOURCE_EVENTS.iter().zip(self.resources).map(|(name, count)| format!("{count} {name}"));
         write!(
             f,
-            "{} seeds, {:.2} simulated hours, {} elections, faults that took effect of those that were tried: {}; {} commits, {} submissions, {} attempts ({} with marks in the ledger, {} of limited tools), {} polls with automatic prefetch, {} lost foragers, {} restores and recoveries, {} snapshots, {} connections, {} MB; workflows: {}; files: {}; flows: {}",
+            "{} seeds, {:.2} simulated hours, {} elections, faults that took effect of those that were tried: {}; {} commits, {} submissions, {} attempts ({} with marks in the ledger, {} of limited tools), {} polls with automatic prefetch, {} lost foragers, {} restores and recoveries, {} snapshots, {} connections, {} MB; workflows: {}; files: {}; flows: {}; resources: {}",
             self.seeds,
             self.simulated.as_secs_f64() / 3_600.0,
             self.elections,
@@ -194,6 +201,7 @@ impl fmt::Display for Report {
             features.collect::<Vec<_>>().join(", "),
             files.collect::<Vec<_>>().join(", "),
             flows.collect::<Vec<_>>().join(", "),
+            resources.collect::<Vec<_>>().join(", "),
         )
     }
 }
@@ -213,6 +221,7 @@ pub(super) fn used(finished: &Finished) -> Features {
             used = used.with(foragers.iter().any(has_prefetched).then_some(Feature::Prefetch));
         }
     }
+    used = used.with(evidence.allocations().next().map(|_| Feature::Resources));
     for change in evidence.log.changes().filter(|change| change.state == "assigned") {
         let is_limited = matches!(evidence.tool(change.graph, change.node), Some(Tool::Capped | Tool::Paced));
         let spec = evidence.workflows.get(change.graph).map(|it| &it.spec);

@@ -26,7 +26,7 @@ use super::plan::{CALM, Minority, Plan};
 use super::process::Runtime;
 use super::restores::Backups;
 use super::world::{MODEL_SLOTS, SLOTS, build, programs};
-use super::{budget, closing, files, hang, mistakes, nemesis, repairs, restores, sampler, upgrade};
+use super::{budget, closing, files, hang, mistakes, nemesis, repairs, resources, restores, sampler, upgrade};
 use crate::history::{Evidence, Phase, Plan as Planned, What};
 use crate::random::Random;
 pub(super) use operators::Operators;
@@ -174,6 +174,7 @@ async fn run_phases(harness: &Harness, plan: &Plan, exited: mpsc::UnboundedRecei
     if is_serving {
         harness.await_idle_clients().await;
         closing::settle(harness, &mut records).await;
+        resources::time_contest(harness, plan, &mut records).await;
         files::await_no_garbage(harness, &mut records).await;
     }
     harness.await_idle_clients().await;

@@ -71,6 +71,7 @@ pub(super) fn build(plan: &Plan, time: Time, collector: Collector) -> (Harness, 
             limited: plan.limited,
             self_repair: plan.has(Feature::LostDisks),
             auto_prefetch: plan.has(Feature::AutoPrefetch),
+            has_resources: plan.has(Feature::Resources),
             files: files.as_ref().map(|files| files.of_machine(plan, &collector, host)),
             random: Random::new(random.next()),
         };

@@ -13,6 +13,7 @@ pub(crate) struct FlowSetup {
     /// The name of the operators' token.
     pub(crate) token: Option<&'static str>,
     pub(crate) has_limits: bool,
+    pub(crate) has_resources: bool,
 }
 
 pub(super) fn flow(id: String, setup: FlowSetup, random: &mut Random) -> Workflow {

@@ -39,6 +39,10 @@ pub(crate) const LIMITED_PROGRAMS: [Program; 2] =
 /// The programs that only graphs with files use.
 pub(crate) const FILE_PROGRAMS: [Program; 1] = [program("compute", "cpu", "pure", 4)];
 
+/// The programs whose manifests have `resources`.
+pub(crate) const SIZED_PROGRAMS: [Program; 2] =
+    [program("train", "cpu", "guarded", 3), program("infer", "io", "idempotent", 12)];
+
 impl Program {
     /// The tool's manifest as JSON.
     pub(crate) fn manifest(&self) -> Value {

@@ -6,7 +6,7 @@ use std::time::Duration;
 use antfarm_client::api::requests::BackfillRequest;
 use antfarm_client::views::{GraphDetails, RunView, ScheduleDetails};
 use antfarm_client::{Answer, Client, ClientError};
-use antfarm_model::{CatchUp, FeatureLevel, WallTime};
+use antfarm_model::{CatchUp, FeatureLevel, Resources, WallTime};
 use serde_json::json;
 use tokio::time::sleep;
 
@@ -35,6 +35,7 @@ pub(crate) struct ScheduleOperator<S> {
     overlap: &'static str,
     bundle: Option<usize>,
     is_nested: bool,
+    resources: Resources,
 }
 
 impl<S: OperatorContext> ScheduleOperator<S> {
@@ -49,6 +50,7 @@ impl<S: OperatorContext> ScheduleOperator<S> {
             overlap,
             bundle: None,
             is_nested: false,
+            resources: Resources::default(),
         }
     }
 
@@ -61,6 +63,11 @@ impl<S: OperatorContext> ScheduleOperator<S> {
     /// clean-up follows.
     pub(crate) fn with_nesting(self, is_nested: bool) -> Self {
         Self { is_nested, ..self }
+    }
+
+    /// Gives the schedule's program this request.
+    pub(crate) fn with_resources(self, resources: Resources) -> Self {
+        Self { resources, ..self }
     }
 
     pub(crate) async fn work(mut self) {
@@ -115,8 +122,8 @@ impl<S: OperatorContext> ScheduleOperator<S> {
     }
 
     fn template(&self, wait_ms: u64) -> GraphSpec {
-        let nodes =
-            vec![NodeSpec::new("wait", Tool::Sleep { ms: wait_ms }, &[]), NodeSpec::new("work", Tool::Work, &["wait"])];
+        let work = NodeSpec { resources: self.resources.clone(), ..NodeSpec::new("work", Tool::Work, &["wait"]) };
+        let nodes = vec![NodeSpec::new("wait", Tool::Sleep { ms: wait_ms }, &[]), work];
         GraphSpec { bundle: self.bundle, ..GraphSpec::new(self.id.clone(), nodes) }
     }
 

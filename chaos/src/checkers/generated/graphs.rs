@@ -102,6 +102,8 @@ impl Graph {
             | Tool::Capped
             | Tool::Paced
             | Tool::Compute
+            | Tool::Train
+            | Tool::Infer
             | Tool::Pay
             | Tool::PayTwice => {
                 json!({"fence": fence})
@@ -266,6 +268,7 @@ impl World {
             exit,
             invocation: None,
             files: None,
+            grant: None,
         });
     }
 }

@@ -125,6 +125,19 @@ fn checkers_catch_mutations_of_histories_with_flows() {
     assert!(missed.is_empty(), "no checker found {:?}", missed.iter().map(|mutant| mutant.what).collect::<Vec<_>>());
 }
 
+#[test]
+fn checkers_catch_mutations_of_histories_with_resources() {
+    let evidence = sim::history_with_resources();
+    let violations = check_evidence(&evidence);
+    assert!(violations.is_empty(), "{violations:?}");
+    let history = History { records: evidence.records, ledger: evidence.ledger };
+    for mutant in super::resources::MUTANTS {
+        let mut history = history.clone();
+        let is_found = (mutant.mutate)(&mut history, &mut Random::new(0)) && violates(history, mutant.property).is_ok();
+        assert!(is_found, "{} did not find that {}", mutant.property, mutant.what);
+    }
+}
+
 /// The name of a record's kind, followed by the kind of its claim or step, if any: `disk voted`.
 fn kind(record: &Record) -> String {
     let what = serde_json::to_value(&record.what).expect("a record is plain JSON");

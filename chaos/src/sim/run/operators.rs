@@ -4,7 +4,7 @@ use crate::random::Random;
 use crate::sim::client::ClientSettings;
 use crate::sim::harness::Harness;
 use crate::sim::plan::Plan;
-use crate::sim::{bursts, client, drills, files, flows, limits, schedules, tokens, watch, workflows};
+use crate::sim::{bursts, client, drills, files, flows, limits, resources, schedules, tokens, watch, workflows};
 
 /// The operators that check their own invariants at the end of a run.
 pub(in crate::sim) struct Operators {
@@ -30,6 +30,7 @@ impl Operators {
         flows::start(harness, plan);
         schedules::start(harness, plan);
         limits::start(harness, plan);
+        resources::start(harness, plan);
         bursts::start(harness, plan);
         Self { drills: drills::Operator::start(harness, plan), tokens: tokens::Operator::start(harness, plan) }
     }

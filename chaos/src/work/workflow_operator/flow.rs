@@ -11,6 +11,7 @@ use crate::history::{Call, RunEnd, Tool, Workflow};
 use crate::random::Random;
 use crate::work::OperatorContext;
 use crate::work::flows::{FlowSetup, flow};
+use crate::work::resources::add_requests;
 
 impl<S: OperatorContext> WorkflowOperator<S> {
     /// Makes the operator submit workflows with conditions, sub-graphs, optional nodes and approvals.
@@ -20,7 +21,11 @@ impl<S: OperatorContext> WorkflowOperator<S> {
 
     pub(super) async fn draw_flow(&mut self, mut setup: FlowSetup) -> Workflow {
         setup.has_limits = setup.has_limits && self.client.tool_definition(Tool::Capped.name()).await.is_ok();
-        flow(self.graph.clone(), setup, &mut self.random)
+        let mut workflow = flow(self.graph.clone(), setup, &mut self.random);
+        if setup.has_resources && self.client.tool_definition(Tool::Train.name()).await.is_ok() {
+            add_requests(&mut workflow, &mut self.random);
+        }
+        workflow
     }
 
     /// Sends some requests about a run that has just begun. The checkers judge the responses.

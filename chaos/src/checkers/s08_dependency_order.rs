@@ -105,7 +105,9 @@ fn check_ledger_order(evidence: &Evidence) -> Result<(), Violation> {
 
 /// Checks that each assignment event follows the end of the node's dependencies. Skips a graph with gaps in its events.
 fn check_log_order(evidence: &Evidence) -> Result<(), Violation> {
-    let begun = evidence.log.beginnings();
+    // After a gap, the first `running` event can be that of a retry, which keeps results that no reader has seen.
+    let mut begun = evidence.log.beginnings();
+    begun.retain(|graph, first| evidence.run_at(graph, *first) == 0);
     let mut settled = BTreeSet::new();
     for change in evidence.log.changes() {
         if change.state == "succeeded" || change.state == "expired" {
@@ -137,7 +139,28 @@ fn check_log_order(evidence: &Evidence) -> Result<(), Violation> {
 
 #[cfg(test)]
 mod tests {
-    use crate::checkers::sample::{assert_violates, sample_with};
+    use crate::checkers::sample::{assert_violates, change, sample_with};
+    use crate::history::{Call, Event, Evidence, GraphSpec, NodeSpec, Record, Tool, What};
+
+    #[test]
+    fn a_retry_after_a_gap_in_the_events_may_use_a_result_from_the_gap() {
+        let nodes = vec![NodeSpec::new("a", Tool::Work, &[]), NodeSpec::new("b", Tool::Work, &["a"])];
+        let running = Event { r#type: "graph".into(), node: None, ..change("g", "", "running", None) };
+        let history = [
+            What::Invoke { op: 1, queen: 1, call: Call::Submit { graph: GraphSpec::new("g".into(), nodes) } },
+            What::Stream { queen: 1, after: 9 },
+            What::Entry { index: 10, events: vec![running] },
+            What::Entry { index: 11, events: vec![change("g", "b", "assigned", Some(11))] },
+            What::Invoke {
+                op: 2,
+                queen: 1,
+                call: Call::Retry { graph: "g".into(), run: 1, from: None, confirmed: false },
+            },
+        ];
+        let records = history.map(|what| Record { at_us: 0, by: "watch-1".into(), seq: 0, what });
+        assert!(super::check(&Evidence::new(records.to_vec(), Vec::new())).is_ok());
+        assert!(super::check(&Evidence::new(records[..4].to_vec(), Vec::new())).is_err());
+    }
 
     #[test]
     fn starting_before_a_dependency_has_ended_violates_s8() {

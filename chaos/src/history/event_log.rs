@@ -112,7 +112,7 @@ impl EventLog {
         places.filter_map(|(index, place)| Some((*index, self.entries.get(index)?.get(*place)?)))
     }
 
-    /// The log index at which each graph started. A graph is missing if no reader received that entry.
+    /// The log index of each graph's first `running` event. After a gap, that need not be its submission.
     pub(crate) fn beginnings(&self) -> BTreeMap<&str, u64> {
         let events = self.entries.iter().flat_map(|(index, events)| events.iter().map(move |event| (*index, event)));
         let begun = events.filter(|(_, event)| event.r#type == "graph" && event.state.as_deref() == Some("running"));

@@ -1,4 +1,5 @@
 //! S25: a forager's open attempts never exceed its slots plus prefetch, in total or in any cost class.
+//! An attempt with a request is never prefetched.
 
 use antfarm_protocol::Prefetch;
 
@@ -23,7 +24,9 @@ pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
             return Err(Violation::new("S25 capacity", what));
         }
     }
-    Ok(())
+    let slots = evidence.plan().map_or(usize::MAX, |plan| plan.slots as usize);
+    let prefetched = evidence.allocations().find(|one| one.slots > slots);
+    prefetched.map_or(Ok(()), |one| Err(Violation::new("S25 capacity", format!("a request got no slot: {one:?}"))))
 }
 
 #[cfg(test)]

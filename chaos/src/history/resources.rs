@@ -20,6 +20,8 @@ pub(crate) struct Allocation {
     /// Its open attempts with a request, without the new ones.
     pub(crate) earlier: Vec<AttemptName>,
     pub(crate) assigned: Vec<AttemptName>,
+    /// The slots that the last new attempt and all open attempts before it take, with or without a request.
+    pub(crate) slots: usize,
     /// The reservation that named it both before and after the assignment.
     pub(crate) reserved: Option<Reserved>,
 }

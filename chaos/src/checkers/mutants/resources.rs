@@ -6,6 +6,13 @@ use crate::random::Random;
 use crate::work::resources::LARGE_NODE;
 
 pub(super) const MUTANTS: &[Mutant] = &[
+    mutant("S25", "an attempt with a request is prefetched", |history, random| {
+        history.change(random, |what| {
+            let What::Allocation(one) = what else { return false };
+            one.slots = 7;
+            true
+        })
+    }),
     mutant("S49", "an attempt is assigned to a full forager", |history, random| {
         history.change(random, |what| {
             let What::Allocation(one) = what else { return false };

@@ -47,12 +47,12 @@ impl Seen {
     /// Returns the forager's allocation if it has new attempts.
     fn update(&mut self, state: &State, forager: &Forager) -> Option<Allocation> {
         let capacity = state.forager_capacity(forager.no).map(|it| it.resources.clone()).unwrap_or_default();
-        let open = forager.attempts().map(|(id, _)| id).filter(|id| state.request_of(id.instance).is_some()).collect();
+        let open = forager.attempts().map(|(id, _)| *id).filter(|id| state.request_of(id.instance).is_some()).collect();
         let reservation = state.reservations().iter().find(|it| it.forager == Some(forager.no)).map(|it| it.instance);
         let kept = self.reserved.filter(|(instance, _)| Some(*instance) == reservation);
         let reserved = kept.or(reservation.map(|instance| (instance, state.applied().index.0)));
         let before = std::mem::replace(self, Self { capacity, open, reserved });
-        self.open.difference(&before.open).next()?;
+        let last = self.open.difference(&before.open).map(|id| id.fence).max()?;
         let name = |id: &AttemptId| {
             let (graph, node) = names(state, id.instance)?;
             Some(AttemptName { graph, node, instance: id.instance.index, fence: id.fence.0 })
@@ -64,6 +64,7 @@ impl Seen {
             capacities,
             earlier: self.open.intersection(&before.open).filter_map(name).collect(),
             assigned: self.open.difference(&before.open).filter_map(name).collect(),
+            slots: forager.attempts().filter(|(id, _)| id.fence < last || self.open.contains(id)).count(),
             reserved: kept.and_then(|(id, since)| {
                 names(state, id).map(|(graph, node)| Reserved { graph, node, instance: id.index, since })
             }),

@@ -145,11 +145,12 @@ impl ForagerConfig {
     pub fn parse_with_options(text: &str) -> Result<(Self, ForagerOptions), ConfigError> {
         let invalid = |error: toml::de::Error| ConfigError::Toml(error.to_string());
         let mut table: Table = text.parse().map_err(invalid)?;
+        let misplaced = misplaced_keys(&table);
         let options: Table = KEYS.iter().filter_map(|key| Some(((*key).to_owned(), table.remove(*key)?))).collect();
         let mut has_options = !options.is_empty();
         let mut options: ForagerOptions = options.try_into().map_err(invalid)?;
         options.auto_prefetch = !table.contains_key("prefetch");
-        let misplaced = misplaced_keys(&table);
+
         if !misplaced.is_empty() {
             return Err(ConfigError::Toml(misplaced.join("\n")));
         }
@@ -208,8 +209,8 @@ impl ForagerConfig {
         options.store.iter().try_for_each(StoreConfig::check).map_err(|error| ConfigError::Toml(error.to_string()))
     }
 
-    /// Returns an error message for each key under `[tools]` that belongs elsewhere, so that all can be reported
-    /// together.
+    /// Returns an error message for each key under `[tools]` or `[resources]` that belongs elsewhere, so that all can
+    /// be reported together.
     #[doc(hidden)]
     pub fn misplaced_keys(text: &str) -> Vec<String> {
         text.parse().map(|table| misplaced_keys(&table)).unwrap_or_default()

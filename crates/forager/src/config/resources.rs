@@ -111,7 +111,7 @@ mod tests {
             ("gpus = [-1]", "an id is an index"),
             ("gpus = 0.5", "whole number"),
             ("cpu = 2", "did you mean cpus"),
-            ("memory = 16", "with a unit"),
+            ("memory = 16", "counts bytes"),
         ] {
             let error = parse(keys).expect_err(keys).to_string();
             assert!(error.contains(cause) && error.contains("resources"), "{keys}: {error}");

@@ -1,0 +1,45 @@
+"""Requests about the cluster, its foragers and its tools."""
+
+from collections.abc import Iterator
+
+from antfarm.client import views
+from antfarm.client._messages import route
+from antfarm.client._session import Session
+
+
+class Cluster(Session):
+    def overview(self) -> views.OverviewDetails:
+        """Returns the leader, members, alarms and queues that the responding queen knows."""
+        return self._call(views.OverviewDetails, route("GET /v1/cluster/overview"))
+
+    def foragers(self, *, state: views.ForagerState | None = None) -> Iterator[views.ForagerStatus]:
+        """Lists foragers in registration order."""
+        return self._pages(route("GET /v1/foragers", query={"state": state}), "foragers")
+
+    def forager(self, name: str) -> views.ForagerStatus:
+        """Returns a forager with its open attempts."""
+        return self._call(views.ForagerStatus, route("GET /v1/foragers/{name}", name))
+
+    def drain(self, name: str) -> views.ForagerStatus:
+        """Stops assigning work to a forager."""
+        return self._call(views.ForagerStatus, route("POST /v1/foragers/{name}/drain", name))
+
+    def undrain(self, name: str) -> views.ForagerStatus:
+        """Ends a forager's drain or quarantine."""
+        return self._call(views.ForagerStatus, route("POST /v1/foragers/{name}/undrain", name))
+
+    def tools(self) -> Iterator[views.Tool]:
+        """Lists tools by name."""
+        return self._pages(route("GET /v1/tools"), "tools")
+
+    def tool(self, name: str) -> views.Tool:
+        """Returns a tool's manifest."""
+        return self._call(views.Tool, route("GET /v1/tools/{name}", name))
+
+    def define_tool(self, manifest: views.Tool) -> views.Tool:
+        """Declares a tool, or replaces its whole manifest, for graphs that are submitted later."""
+        return self._call(views.Tool, route("PUT /v1/tools/{name}", manifest["name"], body=manifest))
+
+    def delete_tool(self, name: str) -> None:
+        """Deletes a manifest that no stored graph uses."""
+        self._send(route("DELETE /v1/tools/{name}", name))

@@ -1,0 +1,84 @@
+"""Requests about graphs."""
+
+from collections.abc import Iterator, Mapping
+from time import monotonic, sleep
+from typing import Any, Literal, cast
+
+from antfarm.client import views
+from antfarm.client._bundles import Bundles, Files
+from antfarm.client._messages import given, route
+from antfarm.errors import ConflictError
+
+ATTEMPTS_STOP_SECONDS = 60
+RETRY_PAUSE_SECONDS = 0.2
+
+
+class Graphs(Bundles):
+    def submit(
+        self,
+        document: Mapping[str, Any] | str,
+        *,
+        id: str | None = None,
+        params: Mapping[str, object] | None = None,
+        files: Files | None = None,
+    ) -> views.Graph:
+        """Submits a graph, as a mapping or YAML text. Submitting the same graph again returns the existing one."""
+        query = {"id": id} | {f"param.{name}": "null" if v is None else v for name, v in (params or {}).items()}
+        request = route("POST /v1/graphs", query=query, body=document)
+        return cast(views.Graph, self._send_with_files(request, files, is_safe=True).json())
+
+    def graph(self, graph: str) -> views.GraphReport:
+        """Returns the current state of a graph."""
+        return self._call(views.GraphReport, route("GET /v1/graphs/{id}", graph))
+
+    def graphs(
+        self,
+        *,
+        state: views.GraphState | None = None,
+        search: str | None = None,
+        order: Literal["oldest", "newest"] | None = None,
+    ) -> Iterator[views.ListedGraph]:
+        """Lists graphs by submission time. `search` selects the ids that contain it."""
+        return self._pages(route("GET /v1/graphs", query={"state": state, "search": search, "order": order}), "graphs")
+
+    def archived_graphs(self, *, search: str | None = None) -> Iterator[views.Graph]:
+        """Lists archived graphs, most recently finished first."""
+        return self._pages(route("GET /v1/archive/graphs", query={"search": search}), "graphs")
+
+    def results(self, graph: str) -> Iterator[views.ResultView]:
+        """Lists the result of each instance that succeeded, in node order."""
+        return self._pages(route("GET /v1/graphs/{id}/results", graph), "results")
+
+    def cancel(self, graph: str, *, cleanup: bool | None = None) -> views.Graph:
+        """Cancels a graph. `cleanup` overrides whether its `when: always` nodes still run."""
+        return self._call(views.Graph, route("POST /v1/graphs/{id}/cancel", graph, query={"cleanup": cleanup}))
+
+    def pause(self, graph: str) -> views.Graph:
+        """Stops assigning a graph's nodes."""
+        return self._call(views.Graph, route("POST /v1/graphs/{id}/pause", graph))
+
+    def resume(self, graph: str, *, deadlines: Literal["waive", "expire"] | None = None) -> views.Graph:
+        """Resumes a graph. After a restore, `deadlines` decides about those that passed during the pause."""
+        return self._call(views.Graph, route("POST /v1/graphs/{id}/resume", graph, query={"deadlines": deadlines}))
+
+    def retry(
+        self, graph: str, *, from_node: str | None = None, repeat_irrevocable: bool = False, run: int | None = None
+    ) -> views.RetriedGraph:
+        """Reruns what did not succeed in a finished graph, and also `from_node` with its successors.
+
+        Does nothing if a run after `run` has begun. Waits up to a minute for cancelled attempts to stop.
+        """
+        run = self.graph(graph).get("run", 1) if run is None else run
+        body = given({"run": run, "from": from_node, "repeat_irrevocable": repeat_irrevocable})
+        deadline = monotonic() + ATTEMPTS_STOP_SECONDS
+        while True:
+            try:
+                return self._call(views.RetriedGraph, route("POST /v1/graphs/{id}/retry", graph, body=body))
+            except ConflictError as error:
+                if error.kind != "attempts-stopping" or monotonic() > deadline:
+                    raise
+            sleep(RETRY_PAUSE_SECONDS)
+
+    def delete_graph(self, graph: str) -> None:
+        """Removes a finished graph with its results and files."""
+        self._send(route("DELETE /v1/graphs/{id}", graph))

@@ -1,0 +1,52 @@
+"""Requests about schedules."""
+
+import secrets
+from collections.abc import Iterator, Mapping
+from datetime import date
+from typing import Any, Literal, cast
+
+from antfarm.client import views
+from antfarm.client._bundles import Bundles, Files
+from antfarm.client._messages import route
+
+
+class Schedules(Bundles):
+    def apply_schedule(
+        self, schedule: str, document: Mapping[str, Any] | str, *, files: Files | None = None
+    ) -> views.AppliedSchedule:
+        """Creates or replaces a schedule. The document is a mapping or YAML text, and contains its graph."""
+        request = route("PUT /v1/schedules/{id}", schedule, body=document)
+        return cast(views.AppliedSchedule, self._send_with_files(request, files).json())
+
+    def schedules(self, *, state: Literal["active", "paused"] | None = None) -> Iterator[views.Schedule]:
+        """Lists schedules by id."""
+        return self._pages(route("GET /v1/schedules", query={"state": state}), "schedules")
+
+    def schedule(self, schedule: str) -> views.ScheduleReport:
+        """Returns a schedule with its graph, next times and recent runs."""
+        return self._call(views.ScheduleReport, route("GET /v1/schedules/{id}", schedule))
+
+    def pause_schedule(self, schedule: str) -> views.Schedule:
+        """Stops scheduled runs and skips queued ones."""
+        return self._call(views.Schedule, route("POST /v1/schedules/{id}/pause", schedule))
+
+    def resume_schedule(self, schedule: str) -> views.Schedule:
+        """Resumes a schedule from its next scheduled time."""
+        return self._call(views.Schedule, route("POST /v1/schedules/{id}/resume", schedule))
+
+    def trigger_schedule(self, schedule: str, *, key: str | None = None) -> views.TriggeredRun:
+        """Runs a schedule's graph now. Calls with the same idempotency `key` start one run."""
+        body = {"request_id": secrets.randbits(63)} if key is None else {}
+        return self._call(views.TriggeredRun, route("POST /v1/schedules/{id}/trigger", schedule, body=body, key=key))
+
+    def backfill_schedule(
+        self, schedule: str, start: str | date, end: str | date, *, dry_run: bool = False
+    ) -> views.Backfilled:
+        """Queues a run for each past scheduled time from `start` to `end`, inclusive, that has no graph."""
+        start, end = (time.isoformat() if isinstance(time, date) else time for time in (start, end))
+        body = {"from": start, "to": end, "dry_run": dry_run}
+        return self._call(views.Backfilled, route("POST /v1/schedules/{id}/backfill", schedule, body=body))
+
+    def delete_schedule(self, schedule: str) -> None:
+        """Deletes a schedule. Its graphs remain."""
+        self._send(route("DELETE /v1/schedules/{id}", schedule))

@@ -1,0 +1,93 @@
+"""Follows events, and waits for a graph."""
+
+import math
+from collections.abc import Callable, Generator
+from contextlib import closing, suppress
+from dataclasses import replace
+from time import monotonic
+
+from antfarm.client import views
+from antfarm.client._events import batches
+from antfarm.client._graphs import Graphs
+from antfarm.client._messages import route
+from antfarm.errors import GoneError, UnavailableError, WaitTimeoutError
+
+LONG_POLL_SECONDS = 2  # also the delay before a paused queen is noticed
+
+
+class Watch(Graphs):
+    def events(self, graph: str | None = None, *, since: int | None = None) -> Generator[views.Event, None, None]:
+        """Follows the events after log index `since`, or from this call on, each once and in order.
+
+        Raises `GoneError` if no queen still has the next events, and `UnavailableError` after a two-minute outage.
+        """
+        self._check_reachable()
+        if since is None:
+            since = self._send(route("GET /v1/graphs", query={"limit": 1})).index()
+        return self._events(graph, since)
+
+    def wait(
+        self, graph: str, *, timeout: float | None = None, progress: Callable[[views.GraphReport], object] | None = None
+    ) -> views.GraphReport:
+        """Waits until a graph has finished, and returns it whether or not it succeeded.
+
+        `progress` receives the graph at the start, as events arrive, about every second without any, and at the end.
+        Raises `WaitTimeoutError` after `timeout` seconds, and `UnavailableError` after two minutes without a leader.
+        """
+        deadline, cause = math.inf if timeout is None else monotonic() + timeout, None
+        with closing(self._polled(graph, deadline) if progress is None else self._followed(graph, deadline)) as reports:
+            try:
+                for report in reports:
+                    if progress is not None:
+                        progress(report)
+                    if report.get("finished_at"):
+                        return report
+                    if monotonic() >= deadline:
+                        break
+            except UnavailableError as error:
+                if monotonic() < deadline or not self._transport.has_responded:
+                    raise
+                cause = error
+        raise WaitTimeoutError(f"the graph {graph} did not finish within {timeout:g} s; it is not cancelled") from cause
+
+    def _events(self, graph: str | None, since: int) -> Generator[views.Event, None, None]:
+        with closing(batches(self._transport, graph, since)) as stream:
+            for events in stream:
+                yield from events
+
+    def _polled(self, graph: str, deadline: float) -> Generator[views.GraphReport, None, None]:
+        """Lets the leader delay each response until the graph finishes, which costs nothing per task."""
+        while True:
+            yield self._read_graph(graph, deadline, max(0, min(LONG_POLL_SECONDS, deadline - monotonic())))[0]
+
+    def _followed(self, graph: str, deadline: float) -> Generator[views.GraphReport, None, None]:
+        """Counts node events, and reads the graph again after any other event or a gap."""
+        while True:
+            report, index = self._read_graph(graph, deadline)
+            yield report
+            with suppress(GoneError), closing(batches(self._transport, graph, index, deadline)) as stream:
+                for events in stream:
+                    report = {**report, "nodes": report["nodes"].copy()}
+                    for event in events:
+                        if event["index"] <= index:
+                            continue
+                        if event["type"] == "node":
+                            _recount(report, event)
+                        else:
+                            report, index = self._read_graph(graph, deadline)
+                    yield report
+
+    def _read_graph(self, graph: str, deadline: float, hold_seconds: float = 0) -> tuple[views.GraphReport, int]:
+        query = {"wait": f"{math.ceil(hold_seconds * 1000)}ms" if hold_seconds else None}
+        request = replace(route("GET /v1/graphs/{id}", graph, query=query), hold_seconds=hold_seconds)
+        response = self._through_outage(lambda: self._send(request), deadline)
+        return response.json(), response.index()
+
+
+def _recount(report: views.GraphReport, event: views.NodeEvent) -> None:
+    counts, number = report["nodes"], event.get("count") or 1
+    for state, change in ((event["from"], -number), (event["state"], number)):
+        if state == "ready" and report["state"] == "paused":  # as the queen counts them
+            state = "waiting"
+        if state in counts:
+            counts[state] = max(0, counts[state] + change)

@@ -11,11 +11,13 @@ use crate::support::fixtures::{SHORT_TIMEOUT, array};
 
 const TOO_LARGE: &str = "nodes:
   a: {tool: fit, resources: {gpus: 9}}
+  d: {tool: fit, resources: {seat: 1}}
+  e: {tool: fit, requires: {zone: north}}
   b: {graph: {nodes: {c: {tool: fit, resources: {cpus: 5}}}}}";
 
 #[test]
 fn a_foragers_capacity_holds_through_a_failover_and_is_shown_with_demand_and_usage() {
-    let settings = "prefetch = 4\nresources = {cpus = 4, memory = '1GiB', gpus = 0}\n";
+    let settings = "prefetch = 4\nresources = {cpus = 4, memory = '1GiB', gpus = 0, seats = 1}\n";
     let cluster = Cluster::spec().script("fit", WAIT_FOR_FILE).foragers(1).slots(8).forager_settings(settings).start();
     let manifest = "name = 'fit'\ncost_class = 'cpu'\nresources = {cpus = 1.5, memory = '256MiB'}";
     let _ = cluster.command(&["tool", "apply", "-"]).stdin(manifest).run().exits(0);
@@ -45,6 +47,7 @@ fn a_foragers_capacity_holds_through_a_failover_and_is_shown_with_demand_and_usa
         let warnings = cluster.command(command).stdin(&text).run().exits(0).stderr;
         let parts = ["nodes.a.resources", "has only gpus=0", "nodes.b.graph.nodes.c.resources", "has only cpus=4"];
         assert!(parts.iter().all(|part| warnings.contains(part)), "{warnings}");
+        assert!(warnings.contains("did you mean \"seats\"?") && warnings.contains("nodes.e.requires"), "{warnings}");
     }
     wait_for_explanation(&cluster, "h/a", "no_forager_with_resources");
 

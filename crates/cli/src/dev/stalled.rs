@@ -1,4 +1,7 @@
 //! Reports a graph of `antfarm dev --exec` that waits for a forager which the cluster will never have.
+//!
+//! Such a graph cannot always be refused at the start: a sub-graph's requests may come from results, and a condition may
+//! skip the node.
 
 use std::convert::Infallible;
 use std::time::Duration;

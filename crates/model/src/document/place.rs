@@ -78,6 +78,13 @@ impl<'t> Place<'t, '_> {
         found
     }
 
+    /// Reports `{name:value}`, which YAML reads as one key without a value. Returns whether `key` is such a key.
+    pub(super) fn report_missing_space(self, key: &Key<'_>, errors: &mut Errors) -> bool {
+        let Some((name, _)) = key.text.split_once(':').filter(|_| self.tree.value == Value::Null) else { return false };
+        errors.add(self.path, key.position, || format!("a space is missing after \"{name:.64}:\""));
+        true
+    }
+
     pub(super) fn wrong_type(self, errors: &mut Errors, expected: &str) {
         self.report(errors, || format!("must be {expected}, not {}", self.tree.value.kind()));
     }

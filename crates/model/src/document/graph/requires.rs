@@ -4,7 +4,7 @@ use crate::document::Value;
 use crate::document::errors::Errors;
 use crate::document::path::Path;
 use crate::document::place::Place;
-use crate::{Labels, MAX_LABEL_BYTES, MAX_LABELS, Name};
+use crate::{Labels, MAX_LABEL_BYTES, MAX_LABELS, Name, Resource};
 
 /// Reads a node's `requires` field. Returns `None` if the field has no valid label.
 pub(in crate::document) fn read(place: Place<'_, '_>, errors: &mut Errors) -> Option<Labels> {
@@ -15,8 +15,15 @@ pub(in crate::document) fn read(place: Place<'_, '_>, errors: &mut Errors) -> Op
     let mut labels = Labels::new();
     for (key, tree) in entries {
         let place = Place { tree, path: &Path::Key(place.path, &key.text) };
-        if let Some((name, _)) = key.text.split_once(':').filter(|_| tree.value == Value::Null) {
-            errors.add(place.path, key.position, || format!("a space is missing after \"{name:.64}:\""));
+        if place.report_missing_space(key, errors) {
+            continue;
+        }
+        if let Value::Number(amount) = &tree.value
+            && key.text.parse().is_ok_and(|it| !matches!(it, Resource::Named(_)))
+        {
+            place.report(errors, || {
+                format!("must be a string; to request an amount, write resources: {{{}: {amount:.20}}}", key.text)
+            });
             continue;
         }
         let name = Name::new(&key.text).map_err(|why| errors.add(place.path, key.position, || why.to_string()));

@@ -11,8 +11,7 @@ pub(in crate::document) fn read(place: Place<'_, '_>, errors: &mut Errors) -> Op
     let mut resources = Resources::default();
     for (key, tree) in place.entries("a map of amounts, such as {cpus: 2, memory: 4GiB}", errors)? {
         let place = Place { tree, path: &Path::Key(place.path, &key.text) };
-        if let Some((name, _)) = key.text.split_once(':').filter(|_| tree.value == Value::Null) {
-            errors.add(place.path, key.position, || format!("a space is missing after \"{name:.64}:\""));
+        if place.report_missing_space(key, errors) {
             continue;
         }
         let parsed =

@@ -1,9 +1,9 @@
-//! Warns about nodes that request more than any forager has.
+//! Warns about nodes that need labels or resources which no forager has.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use antfarm_model::document::Listed;
+use antfarm_model::document::{Listed, did_you_mean};
 use antfarm_model::{Fault, GraphDefinition, Labels, Name, Resources};
 use antfarm_scheduler::{Forager, Shortage, State};
 
@@ -11,7 +11,8 @@ use antfarm_scheduler::{Forager, Shortage, State};
 const MAX_GROUPS: usize = 256;
 /// The most requests of one group that are checked.
 const MAX_REQUESTS: usize = 16;
-const MAX_WARNINGS: usize = 10;
+/// The most warnings of each kind.
+const MAX_WARNINGS: usize = 16;
 
 /// A tool, a pin and required labels, which together select foragers.
 type Group = (Name, Option<Name>, Option<Arc<Labels>>);
@@ -57,6 +58,28 @@ impl Requests {
     }
 
     pub(crate) fn warnings(&self, state: &State) -> Vec<Fault> {
+        [self.unmet_labels(state), self.shortages(state)].concat()
+    }
+
+    fn unmet_labels(&self, state: &State) -> Vec<Fault> {
+        let mut paths = BTreeMap::new();
+        for ((_, _, requires), largest) in &self.0 {
+            if let Some((labels, (_, path))) = requires.as_ref().zip(largest.first()) {
+                paths.entry(labels).or_insert(path);
+            }
+        }
+        let is_met = |labels| state.foragers().any(|it| !it.lost && state.meets(it.no, Some(labels)));
+        let message = "no forager has these labels, so the node waits; `antfarm forager list` shows their labels";
+        let warning = |path| Fault { path: format!("{path}.requires"), position: None, message: message.to_owned() };
+        paths
+            .into_iter()
+            .filter(|(labels, _)| !is_met(*labels))
+            .take(MAX_WARNINGS)
+            .map(|(_, path)| warning(path))
+            .collect()
+    }
+
+    fn shortages(&self, state: &State) -> Vec<Fault> {
         let all = self.0.iter().flat_map(|(group, largest)| largest.iter().map(move |one| (group, one)));
         let warnings = all.filter_map(|(group, (own, path))| {
             let request = own.or(state.tool_resources(group.0.as_str()).unwrap_or(own));
@@ -66,12 +89,21 @@ impl Requests {
             }
             let capacities = (state.foragers().filter(selected))
                 .filter_map(|it| Some((&it.name, state.forager_capacity(it.no)?.resources.clone())));
-            let message =
-                format!("no forager is large enough, so the node waits: {}", Shortage::among(request, capacities));
+            let suggestion = suggestion(state, &request);
+            let shortage = Shortage::among(request, capacities);
+            let message = format!("no forager is large enough, so the node waits: {shortage}{suggestion}");
             Some(Fault { path: format!("{path}.resources"), position: None, message })
         });
         warnings.take(MAX_WARNINGS).collect()
     }
+}
+
+/// Suggests a name for the first named resource that no forager has.
+fn suggestion(state: &State, request: &Resources) -> String {
+    let capacities = state.foragers().filter_map(|forager| state.forager_capacity(forager.no));
+    let known: BTreeSet<&str> = capacities.flat_map(|it| it.resources.named.keys()).map(Name::as_str).collect();
+    let unknown = request.named.keys().find(|name| !known.contains(name.as_str()));
+    unknown.map(|name| did_you_mean(name.as_str(), known)).unwrap_or_default()
 }
 
 fn is_selected(state: &State, forager: &Forager, (tool, pin, requires): &Group) -> bool {

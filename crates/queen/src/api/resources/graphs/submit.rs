@@ -1,12 +1,10 @@
 //! Validates a submitted graph, and proposes it whole or in parts.
 
-use std::collections::BTreeMap;
-use std::sync::Arc;
 use std::time::Duration;
 
 use antfarm_api::views::{CountsView, WarningView};
 use antfarm_model::document::{self, Format, Listed, ReadOptions, Tree};
-use antfarm_model::{Fault, GraphDefinition, Labels, Limits, Name, SHELL_TOOL, ToolNo, WallTime};
+use antfarm_model::{Fault, GraphDefinition, Limits, Name, SHELL_TOOL, ToolNo, WallTime};
 use antfarm_planted::{Bug, planted};
 use antfarm_scheduler::{ForagerState, GraphSource};
 use axum::http::{HeaderMap, StatusCode, header};
@@ -24,9 +22,6 @@ use crate::api::resources::bundles::query_digest;
 use crate::api::resources::store::requirements::first_producer;
 use crate::api::{Api, MAX_INLINE_BYTES};
 use crate::capacity::watermarks::{Demand, format_size};
-
-/// The maximum number of distinct `requires` sets that a submission checks against the foragers' labels.
-const MAX_CHECKED_REQUIREMENTS: usize = 16;
 
 /// Submits a graph. Returns 201 if it is new, and 200 for an identical resubmission.
 pub(crate) async fn submit(
@@ -54,7 +49,7 @@ pub(crate) async fn submit(
     };
     let is_small = body.len() <= MAX_INLINE_BYTES && !document::may_expand(&body);
     let read = if is_small { read() } else { api.run_with_parse_permit(read).await? };
-    let ParsedGraph { id, bytes, demand, mut warnings, run_node, producer, requirements, requests, approvers } =
+    let ParsedGraph { id, bytes, demand, mut warnings, run_node, producer, requests, approvers } =
         read.map_err(Problem::invalid)?;
     if has_bundle || producer.is_some() {
         api.require_files_level().await?;
@@ -64,7 +59,7 @@ pub(crate) async fn submit(
         warnings.extend(api.store_warning(producer));
     }
     warnings.extend(run_node.and_then(|node| api.shell_warning(&node)));
-    warnings.extend(requirements.iter().filter_map(|(labels, path)| api.label_warning(path, labels)));
+
     warnings.extend(api.approver_warnings(&approvers));
     warnings.extend(api.shared.replica.read(|state| requests.warnings(state)));
     drop(body);
@@ -145,17 +140,6 @@ impl Api {
         (!is_offered).then(|| Fault { path: format!("nodes.{node}.run"), position: None, message: message.to_owned() })
     }
 
-    /// A warning if the node at `path` would wait because no forager has the labels that it requires.
-    fn label_warning(&self, path: &str, requires: &Labels) -> Option<Fault> {
-        let is_met = self.shared.replica.read(|state| {
-            let present = state.foragers().filter(|forager| forager.state() != ForagerState::Lost);
-            let mut all = present.filter_map(|forager| state.forager_labels(forager.no));
-            all.any(|labels| requires.iter().all(|(name, value)| labels.get(name) == Some(value)))
-        });
-        let message = "no forager has these labels, so the node waits; `antfarm forager list` shows their labels";
-        (!is_met).then(|| Fault { path: format!("{path}.requires"), position: None, message: message.to_owned() })
-    }
-
     /// Waits for a parsing permit, then runs `read` on a blocking thread.
     pub(crate) async fn run_with_parse_permit<T: Send + 'static>(
         &self,
@@ -180,8 +164,7 @@ pub(crate) struct ParsedGraph {
     run_node: Option<Name>,
     /// The first node with `outputs`.
     producer: Option<Name>,
-    /// Each distinct set of required labels, with the path of the first node that requires it.
-    requirements: BTreeMap<Arc<Labels>, String>,
+
     requests: Requests,
     approvers: Approvers,
 }
@@ -210,7 +193,7 @@ pub(crate) fn read(
                 warnings: [about_text, graph.warnings(now)].concat(),
                 run_node,
                 producer: first_producer(&graph),
-                requirements: requirements(&graph),
+
                 requests: Requests::of(&graph),
                 approvers: Approvers::of(&graph),
             })
@@ -225,26 +208,6 @@ pub(crate) fn read(
             Err(errors)
         }
     }
-}
-
-fn requirements(graph: &GraphDefinition) -> BTreeMap<Arc<Labels>, String> {
-    let mut found = BTreeMap::new();
-    let mut add = |labels: Option<Arc<Labels>>, path: &dyn Fn() -> String| {
-        if let Some(labels) = labels.filter(|_| found.len() < MAX_CHECKED_REQUIREMENTS) {
-            found.entry(labels).or_insert_with(path);
-        }
-    };
-    for node in &graph.nodes {
-        add(node.requires.clone(), &|| format!("nodes.{}", node.id));
-        if let Some(graph) = node.sub_graph() {
-            graph.for_each_node(|inner| {
-                add(inner.requires().map(Arc::new), &|| {
-                    format!("nodes.{}.graph.{}", node.id, inner.path(Listed::ById))
-                });
-            });
-        }
-    }
-    found
 }
 
 fn uses_only(graph: &GraphDefinition, known: &[String]) -> bool {

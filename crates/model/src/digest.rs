@@ -197,7 +197,7 @@ impl Encoder {
     /// Leaves out what follows from a condition's text or a sub-graph's document.
     fn options(
         &mut self,
-        NodeOptions { description, backoff, optional, none_failed, condition, action, resources }: &NodeOptions,
+        NodeOptions { description, backoff, optional, none_failed, condition, action, resources, run }: &NodeOptions,
     ) {
         self.optional(description.as_deref(), Self::text);
         self.optional(*backoff, |encoder, backoff| {
@@ -206,6 +206,9 @@ impl Encoder {
             }
         });
         self.optional(resources.as_deref(), |encoder, resources| encoder.text(&resources.to_string()));
+        self.optional(run.effects.map(crate::EffectClass::as_str), Self::text);
+        self.optional(run.cost_class.map(crate::CostClass::as_str), Self::text);
+        self.number(u64::from(run.persistent));
         self.number(u64::from(*optional));
         self.number(u64::from(*none_failed));
         self.optional(condition.as_ref(), |encoder, condition| {

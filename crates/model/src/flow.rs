@@ -2,7 +2,9 @@
 
 use std::sync::Arc;
 
-use crate::{Backoff, Dependency, ForEach, GraphDefinition, Name, NodeDefinition, NodeNo, Resources};
+use crate::{
+    Backoff, CostClass, Dependency, EffectClass, ForEach, GraphDefinition, Name, NodeDefinition, NodeNo, Resources,
+};
 
 /// What `graph cancel` does unless the request chooses.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -31,6 +33,19 @@ pub struct NodeOptions {
     pub action: Option<Action>,
     /// Overrides amounts of the manifest's request.
     pub resources: Option<Arc<Resources>>,
+    /// The settings of a node with `run`.
+    pub run: RunOptions,
+}
+
+/// What a node with `run` states about its own code. For a declared tool, only the operator does.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default)]
+pub struct RunOptions {
+    /// Replaces the shell tool's effect class.
+    pub effects: Option<EffectClass>,
+    /// Replaces the shell tool's cost class.
+    pub cost_class: Option<CostClass>,
+    /// Whether the command starts a worker that takes many attempts.
+    pub persistent: bool,
 }
 
 /// A CEL expression with everything that it reads.
@@ -96,6 +111,13 @@ impl Action {
             Self::Approval(_) => "antfarm.approval",
             Self::Graph(_) => "antfarm.graph",
         }
+    }
+}
+
+impl RunOptions {
+    /// Whether the node sets its effect class or its cost class.
+    pub const fn has_classes(self) -> bool {
+        self.effects.is_some() || self.cost_class.is_some()
     }
 }
 

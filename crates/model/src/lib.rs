@@ -55,7 +55,7 @@ pub use files::{
     MAX_BUNDLE_BYTES, MAX_FILE_PATTERNS, MAX_INPUTS, Namespace, NodeFiles, ObjectKey, Outputs, StoreMarker,
 };
 #[doc(hidden)]
-pub use flow::{Action, Approval, NodeCondition, NodeOptions, OnCancel, SubGraph};
+pub use flow::{Action, Approval, NodeCondition, NodeOptions, OnCancel, RunOptions, SubGraph};
 pub use graph::{Args, Dependency, GraphDefinition, NodeDefinition, OnDeadline, OnFailure, Reference};
 pub use ids::{Epoch, Fence, ForagerNo, GraphNo, Incarnation, InvalidName, LogIndex, MemberId, Name, NodeNo, ToolNo};
 pub use instance_name::{InstanceName, InvalidInstanceName};

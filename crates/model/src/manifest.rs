@@ -60,6 +60,9 @@ pub enum EffectClass {
 }
 
 impl EffectClass {
+    /// All classes, from the weakest to the strictest.
+    pub const ALL: [Self; 4] = [Self::Pure, Self::Idempotent, Self::Guarded, Self::Irrevocable];
+
     /// Whether two attempts of one instance may run concurrently.
     pub const fn may_overlap(self) -> bool {
         matches!(self, Self::Pure | Self::Idempotent)

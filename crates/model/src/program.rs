@@ -4,7 +4,8 @@
 use serde::{Deserialize, Serialize};
 
 /// The reserved tool that runs the `run` command of a node. Its arguments are
-/// `{"run": COMMAND, "output": FORMAT, "env": ARGS}`, where `output` is omitted for [`OutputFormat::Log`].
+/// `{"run": COMMAND, "output": FORMAT, "env": ARGS}`, where `output` is omitted for [`OutputFormat::Log`]. For a
+/// persistent node they are `{"worker": COMMAND, "args": ARGS}`.
 pub const SHELL_TOOL: &str = "antfarm.shell";
 
 /// The message prefix of a failure that would recur on retry. From feature level 2, such a failure is not retried.

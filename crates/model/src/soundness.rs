@@ -141,6 +141,7 @@ fn options_fit(node: &NodeDefinition, imports: &Range<usize>) -> bool {
         && (!options.filters_items() || node.for_each.is_some())
         && (!options.none_failed || node.when == When::Always)
         && (options.action.is_none() || node.files.is_none())
+        && (options.run == crate::RunOptions::default() || node.tool.as_str() == crate::SHELL_TOOL)
         && options.resources.as_deref().is_none_or(crate::Resources::is_valid)
 }
 

@@ -254,6 +254,7 @@ function Definition({ node }: { node: Node }): JSX.Element {
             !sub_graph && {
               "Cost class": node.class,
               Effects: node.effects,
+              ...(node.flow?.persistent && { "Runs in": "a persistent worker" }),
               Timeout: node.timeout,
               Retries: String(node.retries),
             }),

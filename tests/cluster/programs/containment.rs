@@ -42,6 +42,8 @@ fn a_program_that_keeps_allocating_fails_alone_and_gpus_stay_apart_across_a_fora
     let hog = show(&cluster, "hog/a");
     assert!(hog.to_string().contains("killed at its limit of 48MiB (resources.memory), with a peak of "), "{hog}");
     assert!(cluster.antfarm(&["node", "explain", "hog/a", "--json"]).exits(0).stdout.contains("the same limit"));
+    let summary = cluster.antfarm(&["graph", "show", "hog", "--json"]).exits(0).json();
+    assert_eq!(summary["flow"]["out_of_memory"], json!(["a"]));
     let used = &hog["resources"]["used"];
     assert!(used["out_of_memory"] == 1 && used["peak_memory_bytes"].as_u64() > Some(48 << 20), "{hog}");
 

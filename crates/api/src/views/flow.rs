@@ -40,6 +40,9 @@ pub struct GraphFlow {
     /// The ids of the graph's `troubles` that failed without an attempt, such as a rejected approval. They have no log.
     #[serde(default, skip_serializing_if = "is_default")]
     pub without_attempt: Vec<String>,
+    /// The ids of the graph's `troubles` that failed at their memory limit. A retry has the same limit.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub out_of_memory: Vec<String>,
 }
 
 /// The part of a graph's `flow` that qualifies its instance counts. Fields that are 0 are omitted.
@@ -103,6 +106,9 @@ pub struct NodeFlow {
     /// Whether the node declares `outputs`.
     #[serde(default, skip_serializing_if = "is_default")]
     pub has_outputs: bool,
+    /// Whether the node's `run` starts a persistent worker.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub persistent: bool,
     /// `failure`, `always` or `none_failed`.
     #[serde(default, skip_serializing_if = "is_default")]
     pub when: Option<String>,

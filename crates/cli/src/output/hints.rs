@@ -23,6 +23,9 @@ pub(crate) fn of(graph: &GraphView, flow: &GraphFlow) -> String {
     }
     match graph.state.as_str() {
         "succeeded" => hints.push(format!("its results:  antfarm graph results {id}")),
+        "failed" if let Some(node) = flow.out_of_memory.first() => {
+            hints.push(format!("fix it:       raise resources.memory of {node}, and submit with --id {}", next_id(id)));
+        }
         "failed" | "expired" | "cancelled" if graph.finished_at.is_some() => {
             hints.push(format!("retry it:     antfarm graph retry {id}"));
         }

@@ -15,7 +15,7 @@ use crate::{Limits, Name};
 use super::bounds::Bounds;
 use super::conditions::Conditions;
 use super::errors::Errors;
-use super::graph::run::is_code_variable;
+use super::graph::run::{is_code_variable, is_plain_run};
 use super::params::Params;
 use super::path::Path;
 use super::place::Place;
@@ -24,8 +24,8 @@ use super::{Key, Position, ReadOptions, Tree, Value, literal};
 
 const PARAM_KEY: &str = "$param";
 
-/// Fields that decide what runs and where. Parameters must not set these fields.
-const FIXED_FIELDS: [&str; 4] = ["id", "tool", "run", "pin"];
+/// Fields that decide what runs, where and how. Parameters must not set these fields.
+const FIXED_FIELDS: [&str; 7] = ["id", "tool", "run", "pin", "effects", "cost_class", "persistent"];
 
 /// Expands a graph's tree in place. Returns `false` if expansion reported an error, and the tree should then not be
 /// compiled.
@@ -94,7 +94,7 @@ impl<'a> Expander<'_, 'a> {
             if self.refuse_param(node, path, "a whole node") {
                 return;
             }
-            let has_run = node.field("run").is_some();
+            let has_variables = is_plain_run(node);
             if let Some(graph) = node.field("graph") {
                 self.check_sub_graph(node, graph, path);
             }
@@ -114,7 +114,7 @@ impl<'a> Expander<'_, 'a> {
                     self.places(value, path);
                     self.value(value, path, 3);
                 }
-                Some("args") if has_run => self.variables(value, path),
+                Some("args") if has_variables => self.variables(value, path),
                 _ => self.value(value, path, 3),
             });
         });

@@ -12,7 +12,7 @@ mod templates;
 use super::bare_tags::BareTags;
 use super::conditions::Conditions;
 use super::errors::Errors;
-use super::graph::run::is_code_variable;
+use super::graph::run::{is_code_variable, is_plain_run};
 use super::path::Path;
 use super::{Position, Tree, Value, literal};
 use crate::{Fault, GraphDefinition};
@@ -76,7 +76,7 @@ impl Warnings<'_> {
         }
         let args_path = Path::Key(path, "args");
         match node.field("args") {
-            Some(Tree { value: Value::Map(variables), .. }) if run.is_some() => {
+            Some(Tree { value: Value::Map(variables), .. }) if is_plain_run(node) => {
                 for (name, value) in variables {
                     let path = Path::Key(&args_path, &name.text);
                     let site = if is_code_variable(&name.text) { Site::CodeVariable } else { Site::Value };

@@ -8,8 +8,21 @@ use super::{Format, Key, ReadOptions, Tree, Value, expansion, graph, read};
 use crate::{Fault, FilePattern, GraphDefinition, Limits, Name, Schedule, ScheduledTime, WallTime};
 
 /// Fields of a graph, of its `defaults` or of a node that Antfarm 0.1.1 does not know, apart from those for files.
-const LEVEL_3_FIELDS: [&str; 10] =
-    ["shell", "if", "graph", "optional", "approval", "backoff", "description", "on_cancel", "result", "resources"];
+const LEVEL_3_FIELDS: [&str; 13] = [
+    "shell",
+    "if",
+    "graph",
+    "optional",
+    "approval",
+    "backoff",
+    "description",
+    "on_cancel",
+    "result",
+    "resources",
+    "effects",
+    "cost_class",
+    "persistent",
+];
 
 impl Schedule {
     /// The graph of one run, with this id and with values for [`Self::TIME_PARAMS`]. The caller sets its bundle.

@@ -124,6 +124,10 @@ fn every_option_changes_the_digest() {
         "tool: t, backoff: 1s",
         "tool: t, description: x",
         "tool: t, if: true",
+        "run: x, optional: true",
+        "run: x, optional: true, effects: pure",
+        "run: x, optional: true, cost_class: io",
+        "run: x, optional: true, persistent: true",
         "approval: {prompt: x}",
         "approval: {prompt: x, tokens: t}",
         "graph: {nodes: {c: {tool: t}}}",
@@ -258,4 +262,33 @@ fn unknown_tools_are_found_in_lists_and_sub_graphs() {
     let find = |listed| lines(&document::unknown_tools(&tree, listed, |tool| (tool != "t").then(|| tool.to_owned())));
     assert_eq!(find(document::Listed::ById), "1:43: nodes.a.graph.nodes.b.tool: x");
     assert_eq!(find(document::Listed::ByIndex), "1:43: nodes[0].graph.nodes.b.tool: x");
+}
+
+#[test]
+fn a_persistent_node_takes_any_json_as_its_arguments() {
+    let graph = read(
+        "{id: g, params: {p: 1}, nodes: {a: {run: serve, persistent: true, args: {PATH: {$param: p}, a b: 2}},
+            b: {run: serve, persistent: true, args: [{$ref: a}]}}}",
+    );
+    assert_eq!(&*graph.nodes[0].args.json, r#"{"worker":"serve","args":{"PATH":1,"a b":2}}"#);
+    let args = &graph.nodes[1].args;
+    assert_eq!(&args.json[args.references[0].at as usize..], "null]}");
+}
+
+#[test]
+fn only_the_author_of_a_command_sets_its_classes() {
+    check(
+        "id: g
+nodes:
+  a: {tool: t, effects: pure, cost_class: io, persistent: true}
+  b: {run: x, effects: pur, persistent: true, output: json}
+  c: {graph: {nodes: {d: {run: x}}}, effects: pure}",
+        &expect![[""]],
+    );
+    check("{id: g, params: {e: pure}, nodes: {a: {run: x, effects: {$param: e}}}}", &expect![[""]]);
+}
+
+#[test]
+fn an_amount_in_requires_is_pointed_to_resources() {
+    check("{id: g, nodes: {a: {tool: t, requires: {gpus: 1}}}}", &expect![[""]]);
 }

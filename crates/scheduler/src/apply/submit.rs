@@ -64,9 +64,8 @@ impl Step<'_> {
     fn insert_graph(&mut self, mut content: Content) -> Result<GraphNo, Refusal> {
         let units =
             (content.ready.len() + content.later.len()) * cost::EVENT + content.roots.bucket_count() * cost::MOVE;
-        // A request decides a node's subqueue, and depends on manifests, which the draft does not know.
-        let has_requests = content.outline.has_requests(|tool| self.state.tool_resources(tool.as_str()).is_some());
-        let at_once = self.can_afford(units) && !has_requests;
+        let has_request = |tool: &Name| self.state.tool_resources(tool.as_str()).is_some();
+        let at_once = self.can_afford(units) && !content.outline.queues_depend_on_manifests(has_request);
         if !at_once {
             content.withhold_roots(&mut self.state.garbage);
         }
@@ -155,14 +154,14 @@ impl State {
     /// protocol level is not recorded yet are ignored.
     pub(crate) fn gives_item_keys(&self, shape: &Shape) -> bool {
         let has_children = shape.all_options().values().any(|options| options.sub_graph().is_some());
-        let of_children = if has_children { shape.tools() } else { &[] };
+
         let lists = || {
             shape
                 .controls()
                 .keys()
                 .filter(|node| shape.expands(**node))
                 .map(|node| shape.tool(*node))
-                .chain(of_children)
+                .chain(shape.possible_tools().filter(|_| has_children))
         };
         if !self.follows(Rule::ItemKeys) || lists().next().is_none() {
             return false;

@@ -309,7 +309,7 @@ impl fmt::Display for Obstacle {
             Self::Lost => f.write_str("is lost"),
             Self::Stopped => f.write_str("has stopped"),
             Self::Outdated => f.write_str(
-                "is too old for files, a disconnect_grace, arguments over 1 MiB or the keys of for_each items",
+                "is too old for files, workers, a disconnect_grace, arguments over 1 MiB or the keys of for_each items",
             ),
             Self::Suspect => f.write_str("is disconnected or has missed heartbeats"),
             Self::NotConnected => f.write_str("is not connected to the leader"),

@@ -39,7 +39,7 @@ impl State {
         if !is_limited {
             return None;
         }
-        let guarded = shape.tools().iter().filter(|used| used.effects == EffectClass::Guarded);
+        let guarded = shape.possible_tools().filter(|used| used.effects == EffectClass::Guarded);
         let graces = guarded.map(|used| self.longest_grace(used));
         self.previous_cluster_wait(graces.max()?, now)
     }

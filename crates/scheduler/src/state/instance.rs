@@ -325,6 +325,13 @@ impl Instance {
         self.extras()?.usages.iter().find(|(of, _)| *of == fence).map(|(_, usage)| *usage)
     }
 
+    /// Whether the instance has failed because its last attempt was killed at its memory limit.
+    #[doc(hidden)]
+    pub fn failed_at_memory_limit(&self) -> bool {
+        let usage = self.closed.last().and_then(|last| self.usage(last.fence));
+        self.state == InstanceState::Failed && usage.is_some_and(|usage| usage.out_of_memory)
+    }
+
     /// Records an attempt's usage, and drops that of attempts which the history no longer lists.
     pub(crate) fn add_usage(&mut self, fence: Fence, usage: ResourceUsage) {
         self.change_extras(|extras, history| {

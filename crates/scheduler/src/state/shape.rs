@@ -9,16 +9,16 @@ mod outline;
 mod packed;
 mod part;
 mod spec;
+mod tools;
 
 use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::{Arc, LazyLock};
 
 use antfarm_model::{
-    Backoff, Control, CostClass, EffectClass, GraphDefinition, Labels, Manifest, Name, NodeNo, NodeOptions, OnCancel,
-    OnDeadline, OnFailure, Resources, Span, ToolNo, WallTime, When,
+    Backoff, Control, EffectClass, GraphDefinition, Labels, Name, NodeNo, NodeOptions, OnCancel, OnDeadline, OnFailure,
+    Span, WallTime, When,
 };
-use serde::{Deserialize, Serialize};
 
 use super::ids::Instances;
 use crate::collections::{of_shared, of_text};
@@ -35,44 +35,7 @@ pub(crate) use lookups::Scheduled;
 pub(crate) use outline::{Outline, QueueKey};
 pub(crate) use packed::Successor;
 pub use spec::NodeSpec;
-
-/// A tool's settings, copied at submission so that later changes to the manifest do not affect the graph.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ToolUse {
-    /// The tool.
-    pub tool: ToolNo,
-    /// The tool's cost class.
-    pub class: CostClass,
-    /// The tool's effect class.
-    pub effects: EffectClass,
-    /// The attempt timeout, unless a node overrides it.
-    pub timeout: Span,
-    /// The number of retries, unless a node overrides it.
-    pub retries: u32,
-    /// The backoff between retries.
-    pub backoff: Backoff,
-    /// How long attempts may outlive their lease.
-    #[serde(skip)]
-    pub(crate) disconnect_grace: Option<Span>,
-    /// The default request.
-    #[serde(skip)]
-    pub(crate) resources: Option<Arc<Resources>>,
-}
-
-impl ToolUse {
-    pub(crate) fn new(tool: ToolNo, manifest: &Manifest) -> Self {
-        Self {
-            tool,
-            class: manifest.cost_class,
-            effects: manifest.effects,
-            timeout: manifest.timeout,
-            retries: manifest.retries,
-            backoff: manifest.backoff,
-            disconnect_grace: None,
-            resources: None,
-        }
-    }
-}
+pub(crate) use tools::ToolUse;
 
 /// A graph's id and policies.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -91,6 +54,8 @@ pub struct GraphSpec {
 pub struct Shape {
     graph: GraphSpec,
     tools: Vec<ToolUse>,
+    /// The shell tool's settings for each pair of classes. Empty unless a node may set its own.
+    shell_variants: Box<[ToolUse]>,
     tool_names: Vec<Name>,
     max_parallel: Option<u32>,
     on_cancel: OnCancel,
@@ -160,16 +125,6 @@ impl Shape {
         part.kind_of.get(row).map_or_else(|| &*ABSENT, |kind| &part.kinds[*kind as usize])
     }
 
-    /// The settings of a node's tool. An approval or a sub-graph gets those of a pure tool that no forager has.
-    pub fn tool(&self, node: NodeNo) -> &ToolUse {
-        static NONE: LazyLock<ToolUse> = LazyLock::new(|| ToolUse {
-            effects: EffectClass::Pure,
-            retries: 0,
-            ..ToolUse::new(ToolNo(u32::MAX), &Manifest::shell())
-        });
-        self.kind(node).tool.as_ref().map_or_else(|_| &*NONE, |tool| &self.tools[*tool as usize])
-    }
-
     fn tool_name_of<'a>(&'a self, kind: &'a Kind) -> &'a Name {
         kind.tool.as_ref().map_or_else(|shown| shown, |tool| &self.tool_names[*tool as usize])
     }
@@ -219,15 +174,6 @@ impl Shape {
         self.kind(node).requires.as_ref()
     }
 
-    /// What each attempt of a node takes from its forager's capacity, if anything.
-    #[doc(hidden)]
-    pub fn request(&self, node: NodeNo) -> Option<Resources> {
-        let kind = self.kind(node);
-        let default = self.tools.get(*kind.tool.as_ref().ok()? as usize)?.resources.as_deref();
-        let own = kind.resources.as_deref().or(default)?;
-        Some(own.or(default.unwrap_or(own))).filter(|request| !request.is_empty())
-    }
-
     /// The submitted nodes that require labels. O(nodes) if there are any, else O(kinds).
     pub(crate) fn requirements(&self) -> impl Iterator<Item = (NodeNo, Arc<Labels>)> {
         let nodes = if self.root.kinds.iter().any(|kind| kind.requires.is_some()) { self.root.len() } else { 0 };
@@ -270,22 +216,6 @@ impl Shape {
     /// Whether any node has a relative deadline or `not_before` time. O(kinds).
     pub(crate) fn has_relative_times(&self) -> bool {
         self.root.kinds.iter().any(|kind| kind.relative_deadline.is_some() || kind.relative_not_before.is_some())
-    }
-
-    /// The graph's distinct tools.
-    pub fn tools(&self) -> &[ToolUse] {
-        &self.tools
-    }
-
-    /// Sets the disconnect graces of the graph's tools.
-    pub(crate) fn set_graces(&mut self, graces: &BTreeMap<ToolNo, Span>) {
-        self.tools.iter_mut().for_each(|used| used.disconnect_grace = graces.get(&used.tool).copied());
-    }
-
-    /// Sets the default request of one of the graph's tools.
-    pub(crate) fn set_default_request(&mut self, tool: ToolNo, resources: Arc<Resources>) -> Option<()> {
-        self.tools.iter_mut().find(|used| used.tool == tool)?.resources = Some(resources);
-        Some(())
     }
 
     /// The timeout of a node's attempts.
@@ -366,6 +296,6 @@ impl Shape {
             + of_shared::<Part>()
             + self.root.bytes()
             + self.children.bytes()
-            + self.tools.capacity() * size_of::<ToolUse>()
+            + (self.tools.capacity() + self.shell_variants.len()) * size_of::<ToolUse>()
     }
 }

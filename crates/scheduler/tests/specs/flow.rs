@@ -57,6 +57,9 @@ fn each_new_field_needs_feature_level_3() {
         "tool: noop, backoff: 1s",
         "tool: noop, description: x",
         "tool: noop, when: none_failed, after: a",
+        "run: x, effects: pure",
+        "run: x, cost_class: io",
+        "run: x, persistent: true",
         "approval: {prompt: x}",
         "graph: {nodes: {c: {tool: noop}}}",
     ];

@@ -55,6 +55,7 @@ mod resources;
 mod restores;
 mod retries;
 mod round_robin;
+mod run_options;
 mod scheduled_runs;
 mod schedules;
 mod settings;

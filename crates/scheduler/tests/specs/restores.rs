@@ -17,7 +17,7 @@ use crate::cluster::{Cluster, manifest};
 
 const TOOLS: [&str; 3] = ["note", "lock", "pay"];
 const LEASE: Span = Span(10_000);
-const NOW: u64 = 1_800_000_000_000;
+pub(crate) const NOW: u64 = 1_800_000_000_000;
 const RETRY: Verdict = Verdict::Retry { assume_ended: true };
 
 /// A cluster at feature level 1 with a graph of `nodes`, whose ready nodes are assigned.
@@ -39,12 +39,12 @@ fn running_at(level: FeatureLevel, nodes: &str) -> (Cluster, ForagerNo) {
     (cluster, forager)
 }
 
-fn copy(state: &State) -> State {
+pub(crate) fn copy(state: &State) -> State {
     State::load(state.snapshot().records().map(Ok::<_, LoadError>)).expect("it loads")
 }
 
 /// Restores a copy of the state at wall time `now`, and registers the forager again.
-fn restored(old: &Cluster, now: u64, fence_above: u64) -> Cluster {
+pub(crate) fn restored(old: &Cluster, now: u64, fence_above: u64) -> Cluster {
     activated(old, &copy(&old.state).into_restored(RestorePlan { seed: [1, 2], fence_above }), now)
 }
 

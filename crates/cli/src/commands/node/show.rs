@@ -81,7 +81,8 @@ fn summary(NodeReport { details, stored, flow, resources }: &NodeReport) -> Stri
         ("state", if flow.tolerated { format!("{state} (optional, tolerated)") } else { state }),
     ];
     if flow.approval.is_none() && flow.sub_graph.is_none() {
-        rows.push(("tool", format!("{} ({}, {})", node.tool, node.class, node.effects)));
+        let worker = if flow.persistent { ", persistent" } else { "" };
+        rows.push(("tool", format!("{} ({}, {}{worker})", node.tool, node.class, node.effects)));
         rows.push(("limits", format!("{} per attempt, {} retries", node.timeout, node.retries)));
     }
     rows.extend(resources.request.as_ref().map(|request| ("resources", Resources::from(request).to_string())));

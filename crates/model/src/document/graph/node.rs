@@ -23,7 +23,7 @@ use crate::{
 };
 
 /// The fields of a node in the list form of `nodes`. In the map form, the key replaces `id`.
-const FIELDS: [&str; 25] = [
+const FIELDS: [&str; 28] = [
     "id",
     "tool",
     "args",
@@ -49,6 +49,9 @@ const FIELDS: [&str; 25] = [
     "backoff",
     "description",
     "resources",
+    "effects",
+    "cost_class",
+    "persistent",
 ];
 
 /// The values of `when`. `None` is `none_failed`.
@@ -167,12 +170,13 @@ impl<'c, 't, 'p> Compiler<'c, 't, 'p> {
         let args = fields
             .optional("args", errors, |place, errors| Some(ArgsCompiler::compile(place, resolver, &specials, errors)));
         (node.args, node.placeholders) = args.unwrap_or((node.args, Vec::new()));
-        if let Some(run) = run {
+        if let Some(run) = &run {
             run.wrap(&mut node.args, &mut node.placeholders);
         }
         let mut after =
             fields.optional("after", errors, |place, errors| after(place, resolver, errors)).unwrap_or_default();
-        let options = NodeOptions { none_failed: when == Some(None), ..self.options(place, &fields, resolver) };
+        let run = run.map(|run| run.options).unwrap_or_default();
+        let options = NodeOptions { none_failed: when == Some(None), run, ..self.options(place, &fields, resolver) };
         after.extend(options.sources());
         let errors = &mut *self.errors;
         let inputs = fields.optional("inputs", errors, |place, errors| {

@@ -11,7 +11,7 @@ use crate::document::manifest::FACTORS_PERCENT;
 use crate::document::path::Path;
 use crate::document::place::{Place, parsed};
 use crate::document::quote::quote;
-use crate::{Action, Approval, Backoff, Name, NodeCondition, NodeOptions, Span};
+use crate::{Action, Approval, Backoff, Name, NodeCondition, NodeOptions, RunOptions, Span};
 
 /// The maximum length of a description or a prompt.
 const MAX_TEXT_BYTES: usize = 4_096;
@@ -19,7 +19,7 @@ const MAX_TEXT_BYTES: usize = 4_096;
 /// The maximum number of tokens that an approval names.
 const MAX_TOKENS: usize = 64;
 
-/// Reads all options but `graph` and `when`.
+/// Reads all options but `graph`, `when` and those of `run`.
 pub(super) fn read(fields: &Fields<'_, '_>, resolver: Resolver<'_, '_, '_>, errors: &mut Errors) -> NodeOptions {
     NodeOptions {
         description: fields.optional("description", errors, short_text),
@@ -29,6 +29,7 @@ pub(super) fn read(fields: &Fields<'_, '_>, resolver: Resolver<'_, '_, '_>, erro
         condition: fields.optional("if", errors, |place, errors| condition(place, resolver, errors)),
         action: fields.optional("approval", errors, approval).map(Action::Approval),
         resources: fields.optional("resources", errors, super::resources::read).map(Arc::new),
+        run: RunOptions::default(),
     }
 }
 
@@ -47,6 +48,9 @@ pub(super) fn refuse_program_fields(fields: &Fields<'_, '_>, action: &str, error
         "pin",
         "requires",
         "resources",
+        "effects",
+        "cost_class",
+        "persistent",
         other,
     ] {
         let advice = match (action, field) {
@@ -69,7 +73,7 @@ fn short_text(place: Place<'_, '_>, errors: &mut Errors) -> Option<Arc<str>> {
     Some(text.into())
 }
 
-fn boolean(place: Place<'_, '_>, errors: &mut Errors) -> Option<bool> {
+pub(super) fn boolean(place: Place<'_, '_>, errors: &mut Errors) -> Option<bool> {
     let Value::Bool(value) = place.tree.value else {
         place.wrong_type(errors, "true or false");
         return None;

@@ -7,8 +7,11 @@ use crate::document::errors::Errors;
 use crate::document::fields::Fields;
 use crate::document::path::Path;
 use crate::document::place::Place;
-use crate::document::{Value, json_string};
-use crate::{Args, MAX_ARGUMENT_BYTES, OutputFormat, Placeholder, SHELL_TOOL, check_variable_name};
+use crate::document::{Tree, Value, json_string};
+use crate::{
+    Args, CostClass, EffectClass, MAX_ARGUMENT_BYTES, OutputFormat, Placeholder, RunOptions, SHELL_TOOL,
+    check_variable_name,
+};
 
 /// Environment variables that decide which code a shell or an interpreter loads. Names that start with `LD_` are
 /// treated the same way.
@@ -30,19 +33,24 @@ const CODE_VARIABLES: [&str; 12] = [
 /// The JSON that precedes the node's `args`, which are the last field of the shell tool's arguments.
 const ENV_KEY: &str = ",\"env\":";
 
-/// The `run` and `output` of a node.
+/// The `run` of a node, with the fields that apply only to it.
 pub(super) struct Run<'t> {
     command: Cow<'t, str>,
     output: OutputFormat,
+    pub(super) options: RunOptions,
 }
 
 impl<'t> Run<'t> {
-    /// Reads `run`, `shell` and `output`, and checks that the node does not mix them with `tool`.
+    /// Reads the fields, and checks that the node does not mix them with `tool`.
     pub(super) fn read(fields: &Fields<'t, '_>, default_shell: Shell, errors: &mut Errors) -> Option<Self> {
         let shell = fields.optional("shell", errors, Shell::read).unwrap_or(default_shell);
         let Some(command) = fields.optional("run", errors, |place, errors| Some(script(place, shell, errors))) else {
             refuse(fields, "shell", errors, "applies only to a node with run");
             refuse(fields, "output", errors, "applies only to a node with run; a tool sets output next to its command");
+            refuse(fields, "persistent", errors, "applies only to a node with run; a tool sets it next to its command");
+            for field in ["effects", "cost_class"] {
+                refuse(fields, field, errors, "applies only to a node with run; a tool has it in its manifest");
+            }
             fields.optional("tool", errors, |place, errors| {
                 let is_shell = matches!(&place.tree.value, Value::String(name) if name == SHELL_TOOL);
                 is_shell
@@ -51,21 +59,33 @@ impl<'t> Run<'t> {
             return None;
         };
         refuse(fields, "tool", errors, "a node has either tool or run, not both");
-        fields.optional("args", errors, check_variables);
+        let options = read_options(fields, errors);
+        if options.persistent {
+            refuse(
+                fields,
+                "output",
+                errors,
+                "does not apply to a persistent node, whose worker replies with the result",
+            );
+        } else {
+            fields.optional("args", errors, check_variables);
+        }
         let output = fields.optional("output", errors, |place, errors| place.one_of(&OutputFormat::NAMES, errors));
-        Some(Self { command: command.unwrap_or_default(), output: output.unwrap_or(OutputFormat::Log) })
+        Some(Self { command: command.unwrap_or_default(), output: output.unwrap_or(OutputFormat::Log), options })
     }
 
     /// Turns the node's compiled `args` into the shell tool's arguments.
     pub(super) fn wrap(&self, args: &mut Args, placeholders: &mut [Placeholder]) {
-        let mut json = String::from("{\"run\":");
+        let (start, args_key) =
+            if self.options.persistent { ("{\"worker\":", ",\"args\":") } else { ("{\"run\":", ENV_KEY) };
+        let mut json = String::from(start);
         json_string::write(&mut json, &self.command);
         let named = OutputFormat::NAMES.iter().find(|(_, format)| *format == self.output);
         if let Some((name, _)) = named.filter(|_| self.output != OutputFormat::Log) {
             json.push_str(",\"output\":");
             json_string::write(&mut json, name);
         }
-        json.push_str(ENV_KEY);
+        json.push_str(args_key);
         let shift = u32::try_from(json.len()).unwrap_or(u32::MAX);
         let references = args.references.iter_mut().map(|reference| &mut reference.at);
         for at in references.chain(placeholders.iter_mut().map(|placeholder| &mut placeholder.at)) {
@@ -73,6 +93,20 @@ impl<'t> Run<'t> {
         }
         args.json = format!("{json}{}}}", args.json).into();
     }
+}
+
+fn read_options(fields: &Fields<'_, '_>, errors: &mut Errors) -> RunOptions {
+    let (effects, costs) = (EffectClass::ALL.map(|it| (it.as_str(), it)), CostClass::ALL.map(|it| (it.as_str(), it)));
+    RunOptions {
+        effects: fields.optional("effects", errors, |place, errors| place.one_of(&effects, errors)),
+        cost_class: fields.optional("cost_class", errors, |place, errors| place.one_of(&costs, errors)),
+        persistent: fields.optional("persistent", errors, super::options::boolean).unwrap_or_default(),
+    }
+}
+
+/// Whether a node runs its command for each attempt, with `args` as environment variables.
+pub(in crate::document) fn is_plain_run(node: &Tree<'_>) -> bool {
+    node.field("run").is_some() && node.field("persistent").is_none_or(|it| it.value != Value::Bool(true))
 }
 
 /// The inverse of [`Run::wrap`]: converts the shell tool's arguments to the node's JSON fields, without the enclosing

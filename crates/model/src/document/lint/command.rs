@@ -7,6 +7,7 @@ use super::scope::NodeScope;
 use super::script::{Command, Script, is_name_char};
 use crate::MAX_ARGUMENT_BYTES;
 use crate::document::Tree;
+use crate::document::graph::run::is_plain_run;
 use crate::document::quote::quote;
 
 /// Programs that read no input, so that their status rarely matters.
@@ -103,6 +104,10 @@ fn unset_variable(text: &str, script: &Script<'_>, node: &Tree<'_>, scope: &Node
         *other_mentions.entry(word).or_default() += change;
     }
     let args: BTreeSet<&str> = keys_of(node.field("args")).collect();
+    if !is_plain_run(node) {
+        let name = script.variables.iter().find(|name| other_mentions[*name] == 0 && args.contains(*name))?;
+        return Some(format!("the node does not set ${name:.64}; a persistent worker gets args in each request"));
+    }
     let unused: Vec<&str> = args.iter().copied().filter(|name| !other_mentions.contains_key(name)).collect();
     let is_unset = |name: &&str| other_mentions[name] == 0 && !args.contains(name) && !USUAL_VARIABLES.contains(name);
     script.variables.iter().copied().filter(is_unset).find_map(|name| {

@@ -4,6 +4,7 @@ use std::cell::{Cell, OnceCell};
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{for_each_child, keys_of};
+use crate::document::graph::run::is_plain_run;
 use crate::document::path::Path;
 use crate::document::{Tree, suggestion};
 
@@ -97,7 +98,7 @@ impl<'t> Scope<'t> {
                     Some(graph) => {
                         graph.field("result").is_none().then_some("its sub-graph has none; add result: {$ref: NODE}")
                     }
-                    None => (node.field("run").is_some() && node.field("output").is_none())
+                    None => (is_plain_run(node) && node.field("output").is_none())
                         .then_some("its output goes to the log; give it output: text, lines or json"),
                 };
                 nodes.extend(name.map(|name| (name, why)));

@@ -20,7 +20,7 @@ use antfarm_api::GraphState;
 use antfarm_api::requests::{GraphFilter, GraphQuery, NoQuery, Order, Page};
 use antfarm_api::views::{FlowCounts, GraphDetails, GraphReport, GraphView, ListedGraph, ListedGraphPage};
 use antfarm_model::{GraphNo, Span};
-use antfarm_scheduler::{Command, Drill, GraphRecord};
+use antfarm_scheduler::{Command, Drill, GraphRecord, Instance};
 use axum::Json;
 use axum::extract::Path;
 use axum::http::{StatusCode, Uri};
@@ -98,7 +98,8 @@ pub(crate) async fn show(
     let (graph, masked_results, flow) = api
         .build_view(snapshot, |it| {
             let (graph, mut flow) = (it.graph_view(), it.graph_flow());
-            flow.without_attempt = it.without_attempt(&graph.troubles);
+            flow.without_attempt = it.failed_with(&graph.troubles, |one| one.attempts == 0);
+            flow.out_of_memory = it.failed_with(&graph.troubles, Instance::failed_at_memory_limit);
             (graph, it.masked_results(), flow)
         })
         .await;

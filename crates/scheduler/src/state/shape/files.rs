@@ -23,7 +23,7 @@ pub(super) struct ShapeFiles {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum FileSupport {
     None,
-    /// The forager must be able to receive a bundle.
+    /// The forager must be able to receive a bundle. Such a forager can also keep workers.
     Bundle,
     /// The forager must also have found the cluster's marker in its store.
     Store,
@@ -77,7 +77,7 @@ impl Shape {
     pub(super) fn file_support_of(&self, kind: &Kind) -> FileSupport {
         if kind.uses_store {
             FileSupport::Store
-        } else if self.bundle().is_some() && self.tool_name_of(kind).as_str() == SHELL_TOOL {
+        } else if kind.run.persistent || (self.bundle().is_some() && self.tool_name_of(kind).as_str() == SHELL_TOOL) {
             FileSupport::Bundle
         } else {
             FileSupport::None

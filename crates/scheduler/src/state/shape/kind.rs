@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use antfarm_model::{Args, ForEach, Labels, Name, NodeDefinition, Resources, Span, WallTime, When};
+use antfarm_model::{Args, ForEach, Labels, Name, NodeDefinition, Resources, RunOptions, Span, WallTime, When};
 
 /// A node's properties other than its name, arguments and dependencies.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -17,6 +17,7 @@ pub(super) struct Kind {
     pub(super) pin: Option<Name>,
     pub(super) requires: Option<Arc<Labels>>,
     pub(super) resources: Option<Arc<Resources>>,
+    pub(super) run: RunOptions,
     pub(super) array: Option<u32>,
     pub(super) when: When,
     /// Whether the node's `for_each` list comes from a result.
@@ -56,6 +57,7 @@ impl Kind {
             pin: node.pin.clone(),
             requires: node.requires.clone(),
             resources: node.options.as_ref().and_then(|options| options.resources.clone()),
+            run: node.options.as_ref().map(|options| options.run).unwrap_or_default(),
             array: node.array,
             when: node.when,
             expands: matches!(node.for_each.as_deref(), Some(ForEach::Result { .. })),

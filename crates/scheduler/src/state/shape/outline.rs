@@ -27,6 +27,7 @@ impl Outline {
         Self(Shape {
             graph: GraphSpec { id, on_failure, on_deadline },
             tools: Vec::new(),
+            shell_variants: Box::default(),
             tool_names,
             max_parallel,
             on_cancel,
@@ -53,9 +54,11 @@ impl Outline {
         (tool, kind.pin.clone(), kind.requires.clone(), self.0.file_support_of(kind), kind.deadline)
     }
 
-    /// Whether a node may have a request, given which tools have a default one. O(kinds).
-    pub(crate) fn has_requests(&self, has_default: impl Fn(&Name) -> bool) -> bool {
-        self.0.root.kinds.iter().any(|kind| kind.resources.is_some()) || self.0.tool_names.iter().any(has_default)
+    /// Whether [`Self::queue_of`] cannot tell which nodes share a queue. A node's request and its own cost class must
+    /// first be combined with the manifest. `has_default` selects the tools with a default request. O(kinds).
+    pub(crate) fn queues_depend_on_manifests(&self, has_default: impl Fn(&Name) -> bool) -> bool {
+        self.0.root.kinds.iter().any(|kind| kind.resources.is_some() || kind.run.cost_class.is_some())
+            || self.0.tool_names.iter().any(has_default)
     }
 
     /// Completes the shape. `tool` looks up each tool's settings by name. O(tools).
@@ -73,6 +76,7 @@ impl Outline {
         }
         unknown.sort_unstable();
         shape.tools = uses;
+        shape.derive_shell_variants();
         if unknown.is_empty() { Ok(shape) } else { Err(unknown) }
     }
 }

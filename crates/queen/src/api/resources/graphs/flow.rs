@@ -5,7 +5,7 @@ use antfarm_api::views::{
 };
 use antfarm_model::{Name, NodeNo, OnCancel, When};
 use antfarm_scheduler::{
-    ApprovalAnswer, Child, ConditionState, GraphRecord, GraphState, InstanceState, Instances, Stage, State,
+    ApprovalAnswer, Child, ConditionState, GraphRecord, GraphState, Instance, InstanceState, Instances, Stage, State,
 };
 
 use super::snapshot::{GraphSnapshot, MAX_LISTED, NodeRef};
@@ -29,13 +29,13 @@ impl GraphSnapshot {
         (may_excuse || asks).then(|| Self::of(state, graph.shape().graph().id.as_str()).ok())?
     }
 
-    /// The ids of the `troubles` that failed before any attempt.
-    pub(super) fn without_attempt(&self, troubles: &[TroubleView]) -> Vec<String> {
-        let never_ran = |name: &&String| {
+    /// The ids of the `troubles` that have failed and meet `condition`.
+    pub(super) fn failed_with(&self, troubles: &[TroubleView], condition: fn(&Instance) -> bool) -> Vec<String> {
+        let matches = |name: &&String| {
             let one = self.instance_id(name).ok().and_then(|id| self.graph.instance(id.node, id.index));
-            one.is_some_and(|one| one.state == InstanceState::Failed && one.attempts == 0)
+            one.is_some_and(|one| one.state == InstanceState::Failed && condition(one))
         };
-        troubles.iter().map(|trouble| &trouble.id).filter(never_ran).cloned().collect()
+        troubles.iter().map(|trouble| &trouble.id).filter(matches).cloned().collect()
     }
 
     pub(super) fn graph_flow(&self) -> GraphFlow {
@@ -112,6 +112,7 @@ impl GraphSnapshot {
         flow.description = options.description.as_deref().map(str::to_owned);
         flow.has_outputs = graph.shape().has_outputs_at(node);
         flow.optional = options.optional;
+        flow.persistent = options.run.persistent;
         flow.tolerated = self.may_fail(node) && is_failure(self.states(node_ref).0);
         flow.when = match graph.shape().when(node) {
             When::Success => None,

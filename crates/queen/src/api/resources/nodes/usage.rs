@@ -2,7 +2,7 @@
 
 use antfarm_api::views::{AttemptUsage, ExplanationView, NodeResources};
 use antfarm_model::ResourceUsage;
-use antfarm_scheduler::{InstanceId, InstanceState, UsageTotals};
+use antfarm_scheduler::{InstanceId, UsageTotals};
 
 use crate::api::Api;
 use crate::api::resources::graphs::snapshot::{GraphSnapshot, NodeRef};
@@ -35,11 +35,7 @@ impl GraphSnapshot {
 impl Api {
     /// Replaces the advice to retry an instance that has failed at its memory limit.
     pub(super) fn explain_memory_kill(&self, id: InstanceId, view: &mut ExplanationView) {
-        let usage = self.shared.replica.read(|state| {
-            let (_, instance) = state.instance(id).filter(|(_, it)| it.state == InstanceState::Failed)?;
-            instance.usage(instance.closed.last()?.fence)
-        });
-        if usage.is_some_and(|usage| usage.out_of_memory) {
+        if self.shared.replica.read(|state| state.instance(id).is_some_and(|(_, it)| it.failed_at_memory_limit())) {
             view.change =
                 Some("a retry has the same limit; raise `resources.memory`, and submit under a new id".into());
         }

@@ -2,14 +2,16 @@
 
 use std::sync::Arc;
 
-use antfarm_model::{Action, Approval, GraphDefinition, Name, NodeCondition, NodeOptions, OnCancel, SubGraph};
+use antfarm_model::{
+    Action, Approval, GraphDefinition, Name, NodeCondition, NodeOptions, OnCancel, RunOptions, SubGraph,
+};
 use serde::{Deserialize, Serialize};
 
 use crate::command::FlowCommand;
 use crate::state::{ApprovalAnswer, ChildProgress, ConditionState, Gate, Origin, Stage};
 use crate::storage::codec::frozen::{Frozen, frozen};
 use crate::storage::codec::v1::graph::ArgsV1;
-use crate::storage::codec::v1::values::{BackoffV1, InstanceIdV1};
+use crate::storage::codec::v1::values::{BackoffV1, CostClassV1, EffectClassV1, InstanceIdV1};
 use crate::storage::snapshot::{FlowRecord, StoredChild};
 
 frozen! {
@@ -41,6 +43,15 @@ frozen! {
         condition: Option<NodeConditionV3>,
         action: Option<ActionV3>,
         resources: Option<Box<super::resources::ResourcesV3>>,
+        run: RunOptionsV3,
+    }
+}
+
+frozen! {
+    struct RunOptionsV3 for RunOptions {
+        effects: Option<EffectClassV1>,
+        cost_class: Option<CostClassV1>,
+        persistent: bool,
     }
 }
 

@@ -11,12 +11,12 @@ from pathlib import Path
 PATIENCE_SECONDS = 120
 
 
-def wait_until(condition):
+def wait_until(condition, pause=0.05):
     """Returns the first true value of `condition()`."""
     deadline = time.monotonic() + PATIENCE_SECONDS
     while not (value := condition()):
         assert time.monotonic() < deadline, "the condition did not become true"
-        time.sleep(0.05)
+        time.sleep(pause)
     return value
 
 
@@ -36,13 +36,18 @@ def pid_of(cluster, name):
 
 
 def kill_leader(cluster):
-    """Waits until all queens are up, and kills the leader. The cluster restarts it after two seconds."""
+    """The cluster restarts it after two seconds."""
+    os.kill(leader_pid(cluster), signal.SIGKILL)
+
+
+def leader_pid(cluster):
+    """Waits until all queens are up, so that the cluster can lose its leader."""
 
     def leader():
         status = cluster.client.request("GET", "/v1/cluster")
         return all(member["reachable"] for member in status["members"]) and status.get("leader")
 
-    os.kill(pid_of(cluster, f"queen-{wait_until(leader)}"), signal.SIGKILL)
+    return pid_of(cluster, f"queen-{wait_until(leader)}")
 
 
 def create_token(cluster, role):

@@ -7,11 +7,11 @@ use std::sync::OnceLock;
 use toml::Table;
 
 /// Directories with generated, third-party or binary content.
-const SKIPPED: [&str; 4] = ["target", ".git", "node_modules", "test-results"];
+const SKIPPED: [&str; 5] = ["target", ".git", ".venv", "node_modules", "test-results"];
 
 /// The extensions of text files.
-const TEXT: [&str; 14] =
-    ["rs", "toml", "md", "yaml", "yml", "sh", "json", "html", "txt", "service", "run", "ts", "tsx", "css"];
+const TEXT: [&str; 15] =
+    ["rs", "toml", "md", "yaml", "yml", "sh", "json", "html", "txt", "service", "run", "ts", "tsx", "css", "py"];
 
 /// A text file.
 pub(crate) struct File {

@@ -5,16 +5,26 @@ import io
 import itertools
 import os
 import pickle
+import re
+import subprocess
+import sys
 import tarfile
 
 import pytest
 from clusters import wait_until
+from generate_views import ROOT
 
 from antfarm import errors
 from antfarm.client import Client, _session
 
 ECHO = {"nodes": {"a": {"tool": "echo", "args": "hello"}}}
 APPROVAL = {"nodes": {"a": {"approval": {"prompt": "Continue?"}}}}
+
+
+def test_the_example_in_the_manual_runs(tmp_path):
+    example = re.search("```python\n(.*?)```", (ROOT / "docs/python-client.md").read_text("utf-8"), re.DOTALL)[1]
+    assert subprocess.check_output([sys.executable, "-c", example], cwd=tmp_path, text=True) == "1\n2\n3\nsucceeded\n"
+    assert (tmp_path / "out/rows.txt").read_text() == "1\n2\n3\n"
 
 
 def test_yaml_with_parameters_runs_once_per_id(client, name):

@@ -52,7 +52,7 @@ def route(
             raise ValueError("an idempotency key has 1 to 255 printable ASCII characters, and no space at either end")
         headers["Idempotency-Key"] = key
     if isinstance(body, bytes):
-        headers["Content-Type"] = "application/x-tar"
+        headers["Content-Type"] = "application/octet-stream"
     elif isinstance(body, str):
         headers["Content-Type"], body = "application/yaml", body.encode()
     elif body is not None:

@@ -16,7 +16,7 @@ tools=target/python/build/bin
 $tools/pip install --quiet --disable-pip-version-check hatchling==1.33.0 maturin==1.17.1 wheel==0.48.0
 
 $tools/hatchling build --target wheel --directory "$out"
-$tools/maturin build --locked --profile "$profile" --out "$scratch"
+MATURIN_NO_MISSING_BUILD_BACKEND_WARNING=1 $tools/maturin build --locked --profile "$profile" --out "$scratch"
 
 # Like the other packages, the wheel gets the stripped binary and the licences of the crates in it.
 $tools/wheel unpack --dest "$scratch/wheel" "$scratch"/*.whl

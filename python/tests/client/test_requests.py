@@ -1,5 +1,8 @@
 """How the client chooses a queen, and when it repeats a request."""
 
+import subprocess
+import sys
+
 import pytest
 from scripted import DROP, HANG, closed_port, ok, problem, queens
 
@@ -46,6 +49,15 @@ def test_a_named_leader_is_preferred_only_if_it_is_configured():
     with closed_port() as unknown, queens([], [ok("leader")]) as (client, follower, leader):
         follower.script = [ok("follower", antfarm_leader=address) for address in (unknown, leader.address)]
         assert [client.graph("g") for _ in range(3)] == ["follower", "follower", "leader"]
+
+
+def test_a_fork_opens_its_own_connection():
+    script = "c = Client(sys.argv[1], timeout=60); c.graph('g'); os.fork() and os.wait(); c.graph('g')"
+    with queens([ok({})]) as (_, queen):
+        imports = "import os, sys; from antfarm.client import Client; "
+        subprocess.run([sys.executable, "-c", imports + script, queen.address], check=True)
+    before, fork, after = queen.requests
+    assert fork.peer not in (before.peer, after.peer)
 
 
 def test_a_silent_queen_is_overtaken(monkeypatch):

@@ -75,6 +75,13 @@ def test_a_rejected_graph_is_retried_and_approved(client, name):
     assert client.result(name, "a") == {"replicas": 3}
 
 
+def test_an_unknown_outcome_is_decided(client, name):
+    client.submit({"id": name, "nodes": {"a": {"run": "kill -9 $$", "effects": "irrevocable"}}})
+    [pending] = wait_until(lambda: list(client.pending(name, kind="decision")))
+    client.decide(name, "a", "succeed", fence=pending["fence"])
+    assert (client.wait(name)["state"], client.result(name, "a")) == ("succeeded", None)
+
+
 @pytest.mark.parametrize("progress", [None, lambda report: None])
 def test_a_wait_that_times_out_leaves_the_graph_running(client, name, progress):
     client.submit(APPROVAL, id=name)

@@ -14,5 +14,5 @@ __all__ = ["Client", "Files", "views"]
 class Client(Watch, Logs, Outputs, Schedules, Cluster):
     """A client of one cluster. It finds the leader, and repeats requests so that a change takes effect at most once.
 
-    Threads may share a client, but processes may not. Methods that return an iterator send requests as it is consumed.
+    Threads and forks may share a client. Methods that return an iterator send requests as it is consumed.
     """

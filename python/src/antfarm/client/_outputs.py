@@ -7,7 +7,7 @@ client's timeout while that queen is healthy. The queen checks each file's diges
 import io
 import os
 import tarfile
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Generator, Iterable, Iterator, Sequence
 from functools import partial
 from pathlib import Path, PurePosixPath
 from time import monotonic, sleep
@@ -74,12 +74,14 @@ class Outputs(Session):
                 return consume(chunks)
             except (NoResponse, EOFError, tarfile.TarError) as error:
                 cause, self._transport.preferred = str(error), self._transport.after(server)
+            finally:
+                chunks.close()
         raise DownloadError(
             f"the download broke off {MAX_TRIES} times ({cause}). The store may be down, or a stored file may be "
             "damaged: see `antfarm store status` and the queens' logs"
         )
 
-    def _open(self, request: Request) -> tuple[str, Iterator[bytes]]:
+    def _open(self, request: Request) -> tuple[str, Generator[bytes, None, None]]:
         self._check_reachable()
         transport, deadline = self._transport, monotonic() + self._transport.timeout
         while True:
@@ -101,7 +103,7 @@ class Outputs(Session):
                 raise without_store or unavailable(transport, cause)
             sleep(ROUND_PAUSE_SECONDS)
 
-    def _chunks(self, server: str, request: Request) -> Iterator[bytes]:
+    def _chunks(self, server: str, request: Request) -> Generator[bytes, None, None]:
         # An abandoned thread may still be reading the stream, so it closes with its last reference.
         stream = self._transport.stream(server, request, STORE_SECONDS, CHUNK_BYTES)
         while (chunk := self._transport.while_healthy(server, lambda: next(stream, None), STORE_SECONDS)) is not None:

@@ -1,11 +1,13 @@
 """Sends one request to one queen."""
 
+import os
 import ssl
 import threading
 import time
 from collections.abc import Callable, Generator, Iterator
 from concurrent.futures import Future, wait
 from contextlib import contextmanager
+from functools import partial
 from typing import TypeVar
 
 import httpx
@@ -41,10 +43,11 @@ class Transport:
             headers["Authorization"] = f"Bearer {settings.token}"
         limits = httpx.Limits(max_connections=None, max_keepalive_connections=MAX_IDLE_CONNECTIONS)
         # Like the command line, ignore HTTP_PROXY, which would receive the token.
-        self._http = httpx.Client(headers=headers, verify=settings.tls, limits=limits, trust_env=False)
+        self._new_pool = partial(httpx.Client, headers=headers, verify=settings.tls, limits=limits, trust_env=False)
+        self._pool, self._pid = self._new_pool(), os.getpid()
 
     def close(self) -> None:
-        self._http.close()
+        self._pool.close()
 
     def round(self, first: str | None = None) -> list[str]:
         """The servers in the order to try. One with a path or a default port counts as a load balancer."""
@@ -57,14 +60,17 @@ class Transport:
 
     def send(self, server: str, request: Request, timeout: float) -> Response:
         """Returns the whole response, which may be a problem. `timeout` applies to each read and write."""
-        with self._open(server, request, timeout) as response:
+        if self._pid != os.getpid():  # on inherited connections, a fork would receive its parent's responses
+            self._pool, self._pid = self._new_pool(), os.getpid()
+        with self._open(self._pool, server, request, timeout) as response:
             return _read(server, request, response)
 
     def stream(
         self, server: str, request: Request, timeout: float, size: int | None = None
     ) -> Generator[bytes, None, None]:
         """Yields an empty chunk when a successful response starts, and then its body. Raises a problem."""
-        with self._open(server, request, timeout) as response:
+        # The garbage collector may close an abandoned stream while this thread holds the shared pool's lock.
+        with self._new_pool() as pool, self._open(pool, server, request, timeout) as response:
             if not response.is_success and (error := _read(server, request, response).error()):
                 raise error
             yield b""
@@ -86,11 +92,11 @@ class Transport:
         return True
 
     @contextmanager
-    def _open(self, server: str, request: Request, timeout: float) -> Iterator[httpx.Response]:
-        if self._http.is_closed:
+    def _open(self, pool: httpx.Client, server: str, request: Request, timeout: float) -> Iterator[httpx.Response]:
+        if self._pool.is_closed:
             raise ConfigurationError("the client is closed; use it inside its `with` block")
         try:
-            with self._http.stream(
+            with pool.stream(
                 request.method, server + request.target, content=request.body, headers=request.headers, timeout=timeout
             ) as response:
                 self.has_responded = True

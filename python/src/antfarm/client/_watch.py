@@ -4,10 +4,10 @@ import math
 from collections.abc import Callable, Generator
 from contextlib import closing, suppress
 from dataclasses import replace
-from time import monotonic
+from time import monotonic, sleep
 
 from antfarm.client import views
-from antfarm.client._events import batches
+from antfarm.client._events import RECONNECT_PAUSE_SECONDS, batches
 from antfarm.client._graphs import Graphs
 from antfarm.client._messages import route
 from antfarm.errors import GoneError, UnavailableError, WaitTimeoutError
@@ -76,6 +76,7 @@ class Watch(Graphs):
                         else:
                             report, index = self._read_graph(graph, deadline)
                     yield report
+            sleep(RECONNECT_PAUSE_SECONDS)
 
     def _read_graph(self, graph: str, deadline: float, hold_seconds: float = 0) -> tuple[views.GraphReport, int]:
         query = {"wait": f"{math.ceil(hold_seconds * 1000)}ms" if hold_seconds else None}

@@ -1,0 +1,95 @@
+"""Records what a graph's bundle must contain."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any, NamedTuple
+
+from ..errors import UnsupportedValue
+from ..runtime import attempt
+from ..values import FILE, TAG, Encoder, check_text
+
+# The largest `limits.bundle_bytes` that a cluster can have.
+MAX_BUNDLE_BYTES = 256 << 20
+MAX_FILES = 100_000
+
+
+class Entry(NamedTuple):
+    """A file, or a directory if `content` is None."""
+
+    content: bytes | None
+    is_executable: bool = False
+
+
+class Contents(Encoder):
+    """The modules and local files that a graph uses. As an encoder, it takes plain data, without handles."""
+
+    def __init__(self) -> None:
+        self.task_modules: dict[str, None] = {}  # In the order of first use.
+        self.class_modules: set[str] = set()
+        self.files: dict[str, Entry] = {}
+        # For errors about size: the argument being encoded, and the bytes of files in each.
+        self.place = ""
+        self.file_bytes: dict[str, int] = {}
+
+    def copy(self) -> Contents:
+        other = Contents()
+        other.task_modules, other.class_modules = self.task_modules.copy(), self.class_modules.copy()
+        other.files, other.file_bytes = self.files.copy(), self.file_bytes.copy()
+        return other
+
+    def value(self, value: Any, place: str, encoder: Encoder | None = None) -> Any:
+        """Encodes a value, which errors name as `place`."""
+        self.place = place
+        try:
+            return (encoder or self).encode(value)
+        except UnsupportedValue as error:
+            raise error.within(place).with_traceback(None) from None
+
+    def class_tag(self, kind: type) -> dict[str, Any]:
+        tag = super().class_tag(kind)
+        self.class_modules.add(kind.__module__)
+        return tag
+
+    def file(self, path: Path) -> Any:
+        """Reads the file now, so that the caller may change or remove it afterwards."""
+        import hashlib
+
+        if attempt.is_importing:  # A worker never submits a graph that its module builds.
+            return {}
+        name = os.path.basename(os.path.abspath(path))
+        try:
+            entries = dict(read_tree(path, name))
+        except OSError as error:
+            raise UnsupportedValue(f"{error}; for a path on the forager, pass a str") from None
+        digest = hashlib.sha256()
+        for inner, (content, is_executable) in entries.items():
+            check_text(inner)
+            digest.update(f"{inner}\0{is_executable}\0{-1 if content is None else len(content)}\0".encode())
+            digest.update(content or b"")
+        identity = digest.hexdigest()[:16]
+        if f"data/{identity}/{name}" not in self.files:
+            self.files |= {f"data/{identity}/{inner}": entry for inner, entry in entries.items()}
+            size = sum(len(entry.content or b"") for entry in entries.values())
+            self.file_bytes[self.place] = self.file_bytes.get(self.place, 0) + size
+        return {TAG: FILE, "id": identity, "name": name}
+
+
+def read_tree(root: Path, name: str) -> Iterator[tuple[str, Entry]]:
+    """Reads a file or a directory as `name`. It follows links, and leaves out `.git` and `__pycache__`."""
+    pending, size = [(root, name)], 0
+    for path, inner in pending:
+        status = path.stat()
+        size += status.st_size
+        if size > MAX_BUNDLE_BYTES or len(pending) > MAX_FILES:
+            raise OSError(f"{str(root)!r} has more than {MAX_BUNDLE_BYTES >> 20} MiB or {MAX_FILES} files")
+        if path.is_dir():
+            names = sorted(set(os.listdir(path)) - {".git", "__pycache__"})
+            pending += [(path / child, f"{inner}/{child}") for child in names]
+            yield inner, Entry(None)
+        elif path.is_file():
+            yield inner, Entry(path.read_bytes(), bool(status.st_mode & 0o100))
+        else:
+            raise OSError(f"{str(path)!r} is not a regular file")

@@ -1,0 +1,184 @@
+"""Writes one node of a graph document."""
+
+from __future__ import annotations
+
+import dataclasses
+from collections.abc import Iterator, Mapping
+from pathlib import Path
+from types import GenericAlias
+from typing import Any
+
+from .. import hints
+from ..errors import GraphError, UnsupportedValue
+from ..values import INPUTS, OUTPUTS, Encoder
+from .handles import Condition, Handle, Producer, Source, truth
+from .scope import Scope
+
+
+class Node(Encoder):
+    """As an encoder, it turns handles into references, and escapes data that looks like one."""
+
+    def __init__(self, scope: Scope) -> None:
+        self.scope = scope
+        self.fields: dict[str, Any] = {}
+        self.item: Handle | None = None
+
+    def value(self, value: Any, place: str) -> Any:
+        return self.scope.contents.value(value, place, self)
+
+    def scalar(self, value: str | float) -> Any:
+        value = super().scalar(value)
+        return literal(value) if isinstance(value, str) and "{" in value and ("{{" in value or "$" in value) else value
+
+    def mapping(self, value: dict[Any, Any], depth: int) -> Any:
+        if not any(isinstance(key, str) and (key.startswith("$") or "{{" in key) for key in value):
+            return super().mapping(value, depth)
+        if next(handles_in(value), None) is not None:
+            raise UnsupportedValue("a dict with a key such as '$ref' cannot contain a handle; build it in a task")
+        return literal(self.scope.contents.mapping(value, depth))
+
+    def class_tag(self, kind: type) -> dict[str, Any]:
+        return self.scope.contents.class_tag(kind)
+
+    def file(self, path: Path) -> Any:
+        return self.entries(self.scope.contents.file(path), "", 0)
+
+    def other(self, value: Any) -> Any:
+        if isinstance(value, Condition):
+            raise UnsupportedValue("a comparison of handles works only in if_")
+        if not isinstance(value, Handle):
+            return super().other(value)
+        reference = self.scope.reference(value._source)
+        if value._source.producer:
+            self.take_files(value._source, value._source.producer)
+        return reference
+
+    def take_files(self, source: Source, producer: Producer) -> None:
+        """Adds the inputs that hold a value's files. A sub-graph's parameters can select only those of its item."""
+        inputs, name = self.fields.setdefault("inputs", {}), self.input_name(source, producer)
+        place = f"{INPUTS}/{name.replace('[', '@').rstrip(']')}"
+        files = single_files(source) if source.kind == "$item" and source.scope is not self.scope else None
+        if files is None:
+            inputs[place] = name
+            return
+        for file in files:
+            parameter = self.scope.localize(file.select("id")).name
+            path = f"{OUTPUTS}/{{{{ {parameter} }}}}"
+            inputs[f"{place}@{parameter}/{path}"] = f"{name}/{path}"
+
+    def input_name(self, source: Source, producer: Producer) -> str:
+        """Lets each sub-graph between the producer and this node import it."""
+        scope = self.scope
+        if producer.scope is scope and producer.instance is not None:
+            return f"{producer.node}[{producer.instance}]"
+        while scope is not producer.scope:
+            owner = scope.outer_node(source)
+            owner.fields["inputs"] = sorted({*owner.fields.get("inputs", ()), producer.node})
+            scope = owner.scope
+        return producer.node
+
+    def repeat(self, items: Handle | list[Any], place: str) -> Handle:
+        """Gives the node an instance for each item, and returns the handle of the item."""
+        if isinstance(items, Handle):
+            self.fields["for_each"] = self.scope.reference(items._source)
+            self.item = Handle(item_of(items._source, self.scope))
+        else:
+            self.fields["for_each"] = self.value(items, place)
+            self.item = Handle(Source(self.scope, "$item"))
+        return self.item
+
+    def wait_for(self, source: Source) -> None:
+        if source.scope is self.scope:
+            self.fields.setdefault("after", []).append(source.target)
+        else:
+            self.scope.outer_node(source).wait_for(source)
+
+    def set_option(self, name: str, value: Any) -> None:
+        if name == "if_":
+            if callable(value):
+                if self.item is None:
+                    raise GraphError("if_ takes a function only with map(), which passes it the item")
+                value = value(self.item)
+            self.fields["if"] = value if isinstance(value, str) else self.scope.expression(truth(value))
+        elif value is None:
+            return
+        elif name == "after":
+            for source in results_in(value, name):
+                self.wait_for(source)
+        elif name == "inputs":
+            self.add_inputs(value)
+        elif name == "outputs":
+            self.fields.setdefault(name, []).extend([value] if isinstance(value, str) else value)
+        elif name not in ("name", "returns_files"):
+            self.fields[name] = value if type(value) is str else self.value(value, f"option {name}")
+
+    def add_inputs(self, value: Any) -> None:
+        inputs = [self.fields["inputs"]] if "inputs" in self.fields else []
+        for place, handles in value.items() if isinstance(value, Mapping) else [(None, value)]:
+            for source in results_in(handles, "inputs"):
+                name = self.input_name(source, Producer(source.scope, source.name, False, source.instance))
+                inputs.append(name if place is None else {place: name})
+        self.fields["inputs"] = inputs
+
+    def finish(self, name: str, options: Mapping[str, Any], hint: Any = Any, has_files: bool = False) -> Any:
+        """Adds the node to its scope, and returns the handle of its result."""
+        for option, value in options.items():
+            self.set_option(option, value)
+        name = self.scope.add(options.get("name", name), self.fields)
+        items = self.fields.get("for_each")
+        producer = Producer(self.scope, name, items is not None) if has_files else None
+        if items is None:
+            return Handle(Source(self.scope, "$ref", name, hint, producer))
+        # Naming a filtered instance would skip the node that does, while a pointer gives it None.
+        instances = len(items) if isinstance(items, list) and "if" not in self.fields else None
+        return Handle(Source(self.scope, "$ref", name, GenericAlias(list, hint), producer, instances))
+
+
+def literal(value: Any) -> dict[str, Any]:
+    return {"$ref": {"$literal": value}}
+
+
+def item_of(items: Source, scope: Scope) -> Source:
+    hint = Any if hints.tuple_items(items.hint) else hints.part(items.hint, 0)
+    return Source(scope, "$item", hint=hint, producer=items.producer)
+
+
+def single_files(source: Source) -> list[Source] | None:
+    """The files in a value, if its type fixes their places and an input can select them."""
+    producer = source.producer
+    if producer is None:
+        return []
+    if producer.is_array or producer.instance is not None:
+        return None
+    if hints.is_path(source.hint):
+        return [source]
+    keys = range(len(hints.tuple_items(source.hint))) if hints.is_tuple(source.hint) else hints.fields_of(source.hint)
+    parts = [single_files(source.select(key)) for key in keys]
+    return None if not parts or None in parts else [file for part in parts for file in part or ()]
+
+
+def results_in(value: Any, option: str) -> Iterator[Source]:
+    if isinstance(value, (list, tuple)):
+        for item in value:
+            yield from results_in(item, option)
+    elif isinstance(value, Handle) and value._source.kind == "$ref":
+        yield value._source
+    else:
+        raise GraphError(f"{option} takes the results of calls, not {value!r:.60}")
+
+
+def handles_in(value: Any) -> Iterator[Handle]:
+    return (one for one in walk(value) if isinstance(one, Handle))
+
+
+def walk(value: Any) -> Iterator[Any]:
+    """The parts of a value, other than text and numbers. The value may contain itself."""
+    pending, seen = [value], set()
+    for one in pending:
+        if not isinstance(one, (str, int, float)) and id(one) not in seen:
+            seen.add(id(one))
+            yield one
+            if isinstance(one, (list, tuple, dict)):
+                pending += one.values() if isinstance(one, dict) else one
+            elif dataclasses.is_dataclass(type(one)):
+                pending += [getattr(one, field.name) for field in dataclasses.fields(one)]

@@ -1,0 +1,103 @@
+"""The options of nodes and graphs, which have the names and values of the graph format."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from datetime import datetime, timedelta
+from pathlib import Path
+from typing import Any, Literal, TypedDict
+
+from ..errors import GraphError
+
+# Text such as "5m", a timedelta, or seconds.
+Duration = str | timedelta | float
+TIMES = ("timeout", "backoff", "initial", "max", "deadline", "not_before", "every")
+PARAM_TYPES = {str: "string", bool: "boolean", int: "number", float: "number", list: "list", dict: "map", Path: "map"}
+
+
+class FlowOptions(TypedDict, total=False):
+    """The options of every node."""
+
+    name: str
+    description: str
+    after: object
+    if_: object
+    when: Literal["success", "failure", "always", "none_failed"]
+    optional: bool
+    not_before: Duration | datetime
+    deadline: Duration | datetime
+
+
+class Defaults(TypedDict, total=False):
+    """The options that a graph can set for all its nodes."""
+
+    timeout: Duration
+    retries: int
+    backoff: Duration | Mapping[str, Duration]
+    resources: Mapping[str, float | str]
+
+
+class ToolOptions(FlowOptions, Defaults, total=False):
+    """The options of a node that runs on a forager."""
+
+    pin: str
+    requires: Mapping[str, str]
+    inputs: object
+    outputs: Sequence[str]
+
+
+class TaskOptions(ToolOptions, total=False):
+    """The options of a task."""
+
+    effects: Literal["pure", "idempotent", "guarded", "irrevocable"]
+    cost_class: Literal["cpu", "io", "model"]
+    returns_files: bool
+
+
+class Policies(TypedDict, total=False):
+    """The options that graphs and sub-graphs share."""
+
+    defaults: Defaults
+    on_failure: Literal["fail_graph", "continue"]
+    on_deadline: Literal["fail_graph", "skip_successors", "continue"]
+
+
+class SubGraphOptions(FlowOptions, Policies, total=False):
+    """The options of a sub-graph."""
+
+
+class GraphOptions(Policies, total=False):
+    """The options of a graph."""
+
+    max_parallel: int
+    on_cancel: Literal["stop", "cleanup"]
+
+
+class ScheduleOptions(TypedDict, total=False):
+    """The timing of a schedule."""
+
+    cron: str
+    every: Duration
+    timezone: str
+    overlap: Literal["skip", "queue", "allow"]
+    catch_up: Literal["latest", "all", "none"]
+
+
+def read(options: Mapping[str, Any], allowed: type) -> dict[str, Any]:
+    """Checks the names and spells out times. The cluster checks the values."""
+    for name in options.keys() - allowed.__annotations__.keys():
+        raise TypeError(f"unknown option {name!r}; the options are {', '.join(sorted(allowed.__annotations__))}")
+    return {name: spell(name, value) for name, value in options.items()}
+
+
+def spell(name: str, value: Any) -> Any:
+    if name in ("defaults", "backoff") and isinstance(value, Mapping):
+        return {key: spell(key, item) for key, item in value.items()}
+    if name not in TIMES:
+        return value
+    if isinstance(value, datetime):
+        if value.utcoffset() is None:
+            raise GraphError(f"{name} needs a time zone")
+        return value.isoformat(timespec="milliseconds")
+    seconds = value.total_seconds() if isinstance(value, timedelta) else value
+    return f"{round(seconds * 1000)}ms" if isinstance(seconds, (int, float)) else value

@@ -1,0 +1,83 @@
+"""The graph or sub-graph to which calls add their nodes."""
+
+from __future__ import annotations
+
+import json
+from contextvars import ContextVar
+from typing import TYPE_CHECKING, Any
+
+from ..errors import GraphError
+from ..values import Encoder
+from .contents import Contents
+from .handles import Condition, Handle, Source
+
+if TYPE_CHECKING:
+    from .node import Node
+
+active: ContextVar[Scope | None] = ContextVar("antfarm_scope", default=None)
+
+
+class Scope:
+    """Nodes by name. A sub-graph has an `owner`: its node in the enclosing scope."""
+
+    def __init__(self, contents: Contents, owner: Node | None = None) -> None:
+        self.contents, self.owner = contents, owner
+        self.nodes: dict[str, dict[str, Any]] = {}
+        self.uses_of_name: dict[str, int] = {}
+        self.captured: dict[str, str] = {}
+
+    def add(self, base: str, fields: dict[str, Any]) -> str:
+        """Adds a node as `base`, `base-2` and so on, and returns that name."""
+        while True:
+            number = self.uses_of_name[base] = self.uses_of_name.get(base, 0) + 1
+            name = base if number == 1 else f"{base}-{number}"
+            if name not in self.nodes and not self.may_import(name):
+                self.nodes[name] = fields
+                return name
+
+    def may_import(self, name: str) -> bool:
+        """Whether `inputs` could mean an outer node by this name."""
+        if self.owner is None:
+            return False
+        outer = self.owner.scope
+        return not {"outputs", "graph"}.isdisjoint(outer.nodes.get(name, ())) or outer.may_import(name)
+
+    def outer_node(self, source: Source) -> Node:
+        """The node through which a value from outside this scope comes in."""
+        if self.owner is None:
+            raise GraphError(f"{Handle(source)!r} belongs to another graph, or to a sub-graph that did not return it")
+        return self.owner
+
+    def localize(self, source: Source) -> Source:
+        """Turns a value of an enclosing scope into a parameter of this one."""
+        if source.scope is self:
+            return source
+        owner = self.outer_node(source)
+        reference = owner.scope.reference(source)
+        name = self.captured.setdefault(repr(reference), f"arg{len(self.captured) + 1}")
+        owner.fields.setdefault("args", {})[name] = reference
+        return Source(self, "$param", name)
+
+    def reference(self, source: Source) -> dict[str, str]:
+        source = self.localize(source)
+        if not source.keys:
+            return {source.kind: source.target}
+        if source.kind == "$param":
+            raise GraphError(f"{Handle(source)!r} is part of a parameter; pass the whole parameter to a task")
+        pointer = "".join("/" + str(key).replace("~", "~0").replace("/", "~1") for key in source.keys)
+        return {source.kind: f"{source.target}#{pointer}" if source.kind == "$ref" else pointer}
+
+    def expression(self, value: Any) -> str:
+        """Writes a condition, or one of its operands, in CEL."""
+        if isinstance(value, Condition):
+            return value.template.format(*map(self.expression, value.operands))
+        if not isinstance(value, Handle):
+            plain = self.contents.value(value, "a value in if_", Encoder())
+            # Two braces occur only inside strings, where they could be taken for a parameter.
+            return json.dumps(plain, ensure_ascii=False).replace("{{", r"\u007b\u007b")
+        source = self.localize(value._source)
+        if source.kind == "$failures":
+            raise GraphError('a condition cannot read failures(); use when="failure"')
+        variable = {"$ref": "results", "$param": "params", "$item": "item"}[source.kind]
+        keys = (source.name, *source.path) if source.name else source.path
+        return variable + "".join(f"[{self.expression(key)}]" for key in keys)

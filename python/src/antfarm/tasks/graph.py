@@ -1,0 +1,116 @@
+"""The graph that collects calls of tasks."""
+
+from __future__ import annotations
+
+import dataclasses
+import os
+from collections.abc import Mapping, Sequence
+from contextvars import Token
+from pathlib import Path
+from typing import TYPE_CHECKING, Any, TypeVar, get_origin, overload
+
+from .build.contents import Contents
+from .build.handles import Handle, Source
+from .build.options import PARAM_TYPES, GraphOptions, ScheduleOptions, read
+from .build.scope import Scope, active
+from .errors import MISSING_GUARD, GraphError
+from .runtime import attempt
+
+if TYPE_CHECKING:
+    from typing_extensions import Self, Unpack
+
+    from ..client import Client, views
+    from .submit.run import Run
+    from .submit.submission import Submission
+
+T = TypeVar("T")
+Params = Mapping[str, object] | None
+
+
+class Graph:
+    """Inside `with Graph(name):`, a call of a task adds a node and returns the handle of its result.
+
+    `files` are patterns of further files that travel beside the source. `dependencies` replaces the script's PEP 723
+    block with a list of requirements or a lock file.
+    """
+
+    def __init__(
+        self,
+        name: str,
+        *,
+        files: Sequence[str] = (),
+        dependencies: Sequence[str] | Path | None = None,
+        **options: Unpack[GraphOptions],
+    ) -> None:
+        self.name = name
+        self._files, self._dependencies = [files] if isinstance(files, str) else files, dependencies
+        self._scope = Scope(Contents())
+        self._fields: dict[str, Any] = self._scope.contents.value(read(options, GraphOptions), "options")
+        self._tokens: list[Token[Scope | None]] = []
+
+    def __enter__(self) -> Self:
+        self._tokens.append(active.set(self._scope))
+        return self
+
+    def __exit__(self, *exception: object) -> None:
+        active.reset(self._tokens.pop())
+
+    @overload
+    def param(self, name: str, default: type[T], /) -> T: ...
+    @overload
+    def param(self, name: str, default: T, /) -> T: ...
+    def param(self, name: str, default: Any, /) -> Any:
+        """Declares a parameter and returns its handle. A type instead of a default makes it required."""
+        kind = get_origin(default) or default
+        if not isinstance(kind, type) and default is not None:
+            declaration = self._scope.contents.value(default, f"parameter {name}")
+        elif kind in PARAM_TYPES or dataclasses.is_dataclass(kind):
+            declaration = {"$required": PARAM_TYPES.get(kind, "map")}
+        else:
+            raise GraphError(f"parameter {name} needs a default, or a JSON type, Path or a dataclass; not {default!r}")
+        if self._fields.setdefault("params", {}).setdefault(name, declaration) != declaration:
+            raise GraphError(f"parameter {name} is already declared with another default")
+        return Handle(Source(self._scope, "$param", name))
+
+    def run(
+        self,
+        *,
+        params: Params = None,
+        id: str | None = None,
+        client: Client | None = None,
+        timeout: float | None = None,
+        check: bool = True,
+        progress: bool | None = None,
+    ) -> Run:
+        """Submits the graph and waits for it, as `submit` and `Run.wait` do. Ctrl-C cancels the run."""
+        submission = self._prepare(params)
+        run = submission.new_run(id, client)
+        with run.cancel_on_interrupt():
+            submission.submit(run)
+            return run.wait(timeout=timeout, check=check, progress=progress)
+
+    def submit(self, *, params: Params = None, id: str | None = None, client: Client | None = None) -> Run:
+        """Starts a run under a new id. With the `id` of an equal graph that exists, returns that run instead."""
+        submission = self._prepare(params)
+        run = submission.new_run(id, client)
+        submission.submit(run)
+        return run
+
+    def schedule(
+        self, *, params: Params = None, client: Client | None = None, **timing: Unpack[ScheduleOptions]
+    ) -> views.AppliedSchedule:
+        """Creates or replaces the schedule that has the graph's name."""
+        return self._prepare(params).schedule(read(timing, ScheduleOptions), client)
+
+    def save(self, path: str | os.PathLike[str], *, params: Params = None, **timing: Unpack[ScheduleOptions]) -> None:
+        """Writes NAME.yaml and the directory NAME.files, for `antfarm submit`. With a timing, it is a schedule."""
+        self._prepare(params).save(Path(path), read(timing, ScheduleOptions))
+
+    def _prepare(self, params: Params) -> Submission:
+        if attempt.in_worker:
+            raise GraphError(MISSING_GUARD if attempt.is_importing else "a task cannot run a graph; use @subgraph")
+        if not self._scope.nodes:
+            raise GraphError(f"the graph {self.name} is empty; call its tasks inside `with graph:`")
+        from .submit.submission import Submission
+
+        return Submission(self._scope, {"id": self.name, **self._fields}, params or {}, self._files, self._dependencies)

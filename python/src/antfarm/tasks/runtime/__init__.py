@@ -1,0 +1,1 @@
+"""Runs tasks in a persistent worker, with only the standard library."""

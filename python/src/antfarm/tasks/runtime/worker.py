@@ -1,0 +1,140 @@
+"""Serves the requests of a keeper, one at a time."""
+
+from __future__ import annotations
+
+import json
+import os
+import sys
+import threading
+from contextlib import suppress
+from typing import Any, BinaryIO
+
+from .. import names
+from ..errors import GraphError, PermanentFailure, StaleFence, TemporaryFailure
+from ..values import TAG
+from . import attempt
+from .function import Function
+
+MAX_ERROR_CHARACTERS = 500
+QUOTED_TAG = f'"{TAG}"'
+
+
+class Worker:
+    """Imports the modules of a bundle's tasks, so that what they start belongs to the worker."""
+
+    def __init__(self, bundle: str, manifest: dict[str, Any]) -> None:
+        self.bundle = bundle
+        self.modules = set(manifest["modules"])
+        self.functions: dict[str, Function] = {}
+        self.import_errors: dict[str, BaseException] = {}
+        self.variables: dict[str, str] = {}
+        attempt.in_worker = attempt.is_importing = True
+        for module in manifest["preload"]:
+            try:
+                __import__(module)
+            except BaseException as error:  # noqa: BLE001 - `find` raises it for the tasks of this module.
+                self.import_errors[module] = error
+        attempt.is_importing = False
+        if logging := sys.modules.get("logging"):
+            logging.basicConfig(level=logging.INFO)
+        self.pid = os.getpid()
+        self.own_threads = set(threading.enumerate())
+        self.had_children = has_children()
+
+    def serve(self, requests: BinaryIO, replies: BinaryIO) -> None:
+        """Returns when the keeper closes `requests`."""
+        to_json = json.JSONEncoder(ensure_ascii=False, check_circular=False, separators=(",", ":")).encode
+        from_json = json.JSONDecoder().raw_decode
+        reply: dict[str, Any] = {"ready": True}
+        while True:
+            flush_output()
+            replies.write(f"{to_json(reply)}\n".encode(errors="replace"))
+            replies.flush()
+            line = requests.readline().decode()
+            if not line:
+                return
+            reply = self.answer(from_json(line)[0], QUOTED_TAG in line)
+
+    def answer(self, request: dict[str, Any], has_tags: bool) -> dict[str, Any]:
+        reply = {"id": request["id"]}
+        try:
+            self.enter(request["dir"], request["env"])
+            name, args, *kwargs = request["args"]
+            if name not in self.functions:
+                self.functions[name] = Function(name, self.bundle, self.find)
+            reply["result"] = self.functions[name].call(args, kwargs[0] if kwargs else {}, request["dir"], has_tags)
+        except BaseException as error:
+            if os.getpid() != self.pid:
+                raise
+            reply |= self.report(error)
+        if os.getpid() != self.pid:  # The task forked, and its child returned too.
+            sys.exit()
+        if leftover := self.leftover():
+            log(f"antfarm: the task left {leftover} behind, so its worker is replaced\n")
+            reply["retire"] = True
+        return reply
+
+    def enter(self, directory: str, variables: dict[str, str]) -> None:
+        os.chdir(directory)
+        previous, self.variables = self.variables, variables
+        for name, value in variables.items():
+            if previous.pop(name, None) != value:
+                os.environ[name] = value
+        for name in previous:
+            os.environ.pop(name, None)
+
+    def find(self, name: str) -> Any:
+        """Imports only modules that the source names, because a parameter or an approval can name a dataclass."""
+        module = name.partition(":")[0]
+        if module in self.import_errors:
+            raise self.import_errors[module]
+        if module in self.modules:
+            __import__(module)
+        return names.find(name)
+
+    def report(self, error: BaseException) -> dict[str, Any]:
+        """Logs the traceback without this runtime's frames, and returns the fields of the reply."""
+        import traceback
+
+        summary = traceback.TracebackException.from_exception(error)
+        runtime = os.path.join(self.bundle, "antfarm", "")
+        summary.stack[:] = [frame for frame in summary.stack if not frame.filename.startswith(runtime)]
+        log("".join(summary.format()).replace(os.path.join(self.bundle, "src", ""), ""))
+        headline = next(line for line in summary.format_exception_only() if not line.startswith(" "))
+        fields: dict[str, Any] = {"error": headline.partition("\n")[0][:MAX_ERROR_CHARACTERS]}
+        if isinstance(error, (PermanentFailure, GraphError)):
+            fields["retry"] = False
+        elif isinstance(error, (TemporaryFailure, StaleFence)):
+            fields["status"] = os.EX_TEMPFAIL if isinstance(error, TemporaryFailure) else os.EX_PROTOCOL
+        if error in self.import_errors.values():
+            fields["retire"] = True  # A retry imports the module again.
+        return fields
+
+    def leftover(self) -> str | None:
+        """Daemon threads do not count, because libraries keep idle ones."""
+        for thread in threading.enumerate():
+            if thread not in self.own_threads and not thread.daemon:
+                return f"the thread {thread.name!r}"
+        return "a process" if not self.had_children and has_children() else None
+
+
+def has_children() -> bool:
+    try:
+        os.waitid(os.P_ALL, 0, os.WEXITED | os.WNOHANG | os.WNOWAIT)
+    except ChildProcessError:
+        return False
+    return True
+
+
+def log(text: str) -> None:
+    flush_output()
+    with suppress(OSError), open(2, "wb", closefd=False) as stream:
+        stream.write(text.encode(errors="backslashreplace"))
+
+
+def flush_output() -> None:
+    for stream in (sys.stdout, sys.stderr):
+        try:
+            stream.flush()
+        except (AttributeError, OSError, ValueError):  # A task closed or replaced it.
+            continue

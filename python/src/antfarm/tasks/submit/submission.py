@@ -1,0 +1,140 @@
+"""Sends a graph and its bundle to a cluster, or writes them to files."""
+
+from __future__ import annotations
+
+import inspect
+import json
+import re
+import secrets
+import shutil
+import time
+import warnings
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import contextmanager
+from pathlib import Path
+from typing import Any
+
+from ...client import Client, views
+from ...errors import InvalidError, printable
+from ..build.contents import Entry
+from ..build.options import PARAM_TYPES
+from ..build.scope import Scope
+from ..build.task import BUNDLE_DIRECTORY, COMMAND
+from ..errors import GraphError, GraphWarning
+from .bundle import Bundle, write_files
+from .results import find
+from .run import Run
+from .yaml import to_yaml
+
+INSTALL_LABEL = {"antfarm.install": "true"}
+# No cluster's limits refuse a node that is smaller than this.
+LARGE_BYTES = 16 << 10
+
+
+class Submission:
+    """A graph with the values of its parameters and its bundle. `header` has the fields other than the nodes."""
+
+    def __init__(
+        self,
+        scope: Scope,
+        header: dict[str, Any],
+        params: Mapping[str, object],
+        files: Sequence[str],
+        dependencies: Sequence[str] | Path | None,
+    ) -> None:
+        self.scope, self.header, self.name, self.contents = scope, header, header["id"], scope.contents.copy()
+        self.params = {name: self.contents.value(value, f"parameter {name}") for name, value in params.items()}
+        for name, value in self.params.items():
+            check_param(name, value, header.get("params", {}))
+        self.bundle = Bundle(self.contents, files, dependencies)
+
+    def new_run(self, id: str | None, client: Client | None) -> Run:
+        unique = f"{self.name:.103}-{time.strftime('%Y%m%d-%H%M%S', time.gmtime())}-{secrets.token_hex(4)}"
+        return Run(client or Client(), unique if id is None else id, self.scope, self.contents.files)
+
+    def submit(self, run: Run) -> None:
+        with self.explaining_size():
+            graph = run.client.submit(self.graph() | {"id": run.id}, files=self.bundle.archive(BUNDLE_DIRECTORY))
+        warn(graph.get("warnings", []))
+
+    def schedule(self, timing: dict[str, Any], client: Client | None) -> views.AppliedSchedule:
+        document, files = timing | {"graph": self.graph()}, self.bundle.archive(BUNDLE_DIRECTORY)
+        with self.explaining_size():
+            applied = (client or Client()).apply_schedule(self.name, document, files=files)
+        warn(applied.get("warnings", []))
+        return applied
+
+    def save(self, path: Path, timing: dict[str, Any]) -> None:
+        if not re.fullmatch(r"\w[\w.-]*\.ya?ml", path.name):
+            raise GraphError(f"{path.name!r} must end in .yaml, and have only letters, digits, '.', '_' and '-'")
+        directory = path.with_suffix(".files")
+        if directory.exists():
+            if not (directory / "_start.py").is_file():
+                raise GraphError(f"{directory} exists, and is not from an earlier save()")
+            shutil.rmtree(directory)
+        # Otherwise `antfarm submit` would leave out what the surrounding repository ignores.
+        write_files(self.bundle.files | {".gitignore": Entry(b"!*\n")}, directory)
+        graph = self.graph(directory.name)
+        path.write_text(to_yaml({"id": self.name, **timing, "graph": graph} if timing else graph), encoding="utf-8")
+
+    def graph(self, directory: str = BUNDLE_DIRECTORY) -> dict[str, Any]:
+        """The document. Parameters become its defaults, because a long list would not fit into a URL."""
+        nodes = self.scope.nodes
+        if self.bundle.installs or directory != BUNDLE_DIRECTORY:
+            nodes = json.loads(json.dumps(nodes))
+            for node in task_nodes(nodes):
+                node["run"] = COMMAND.replace(BUNDLE_DIRECTORY, directory, 1)
+                if self.bundle.installs:
+                    node["requires"] = node.get("requires", {}) | INSTALL_LABEL
+        params = {"params": self.header["params"] | self.params} if self.params else {}
+        return self.header | params | {"files": [directory], "nodes": nodes}
+
+    @contextmanager
+    def explaining_size(self) -> Iterator[None]:
+        """Names the largest argument if the cluster refuses a size. Only the cluster knows its limits."""
+        try:
+            yield
+        except InvalidError as error:
+            if error.status != 413 and not re.search(r"bytes|[KM]iB", str(error)):
+                raise
+            sizes = self.contents.file_bytes.items() if "bundle" in error.detail else argument_sizes(self.scope.nodes)
+            place, size = max(sizes, key=lambda pair: pair[1], default=("", 0))
+            if size < LARGE_BYTES:
+                raise
+            advice = "let a task fetch it" if "bundle" in error.detail else "pass it as a Path, or in parts with map()"
+            raise GraphError(f"{error}\nThe largest value is {place}, with {size} bytes; {advice}") from None
+
+
+def check_param(name: str, value: Any, declared: Mapping[str, Any]) -> None:
+    if name not in declared:
+        raise GraphError(f"no parameter is named {name!r}; declared: {', '.join(declared) or 'none'}")
+    default = declared[name]
+    expected = default.get("$required", "map") if isinstance(default, dict) else json_type(default)
+    if json_type(value) != expected:
+        raise GraphError(f"parameter {name} must be a {expected}, not {value!r:.60}")
+
+
+def json_type(value: Any) -> str | None:
+    return next((name for kind, name in PARAM_TYPES.items() if isinstance(value, kind)), None)
+
+
+def task_nodes(nodes: dict[str, Any]) -> Iterator[dict[str, Any]]:
+    for node in nodes.values():
+        if "graph" in node:
+            yield from task_nodes(node["graph"]["nodes"])
+        elif "run" in node:
+            yield node
+
+
+def argument_sizes(nodes: dict[str, Any]) -> Iterator[tuple[str, int]]:
+    for node in task_nodes(nodes):
+        target, args, *kwargs = node["args"]
+        function = find(target.removesuffix("+"))
+        args = [node["for_each"], *args[1:]] if "for_each" in node else args
+        for name, value in inspect.signature(function).bind_partial(*args, **dict(*kwargs)).arguments.items():
+            yield f"{function.__name__}(): argument {name}", len(json.dumps(value, separators=(",", ":")))
+
+
+def warn(found: Sequence[views.WarningView]) -> None:
+    for warning in found:
+        warnings.warn(printable(f"{warning['path']}: {warning['message']}"), GraphWarning, stacklevel=4)

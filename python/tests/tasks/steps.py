@@ -1,0 +1,137 @@
+"""The tasks that the tests run. Workers import this module, so it does not import pytest."""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+import os
+import subprocess
+import sys
+import threading
+import time
+from dataclasses import dataclass
+from pathlib import Path
+from typing import NamedTuple
+
+import antfarm
+from antfarm import Client, dev, subgraph, task
+
+
+@dataclass(frozen=True, slots=True)
+class Point:
+    x: int
+    tags: tuple[str, ...] = ()
+
+
+class Pair(NamedTuple):
+    left: int
+    right: Point
+
+
+@dataclass
+class Page:
+    number: int
+    file: Path
+
+
+@task(effects="pure")
+def same(value):
+    return value
+
+
+@task(effects="pure")
+def add(a: int, b: int = 1) -> int:
+    return a + b
+
+
+@task(effects="pure")
+def pair(left: int) -> Pair:
+    return Pair(left, Point(left, ("a",)))
+
+
+@task
+def show(point: Point, *pairs: tuple[int, int]) -> str:
+    return repr((point, pairs))
+
+
+@task
+async def later(value):
+    await asyncio.to_thread(time.sleep, 0)
+    return value
+
+
+@task
+def attempt():
+    return antfarm.current_attempt()._asdict() | {"pid": os.getpid(), "cwd": os.getcwd()}
+
+
+@task
+def divide(a, b):
+    print("dividing", end="")
+    logging.getLogger("steps").info("by %s", b)
+    return a / b
+
+
+@task
+def throw(name):
+    raise getattr(antfarm, name)("on purpose")
+
+
+@task
+def second_time():
+    if antfarm.current_attempt().number == 1:
+        raise antfarm.TemporaryFailure
+    return "done"
+
+
+@task
+def misbehave(how):
+    return {
+        "thread": lambda: threading.Thread(target=threading.Event().wait).start(),
+        "daemon": lambda: threading.Thread(target=threading.Event().wait, daemon=True).start(),
+        "process": lambda: subprocess.Popen(["sleep", "600"]).pid,
+        "finished process": lambda: subprocess.call(["true"]),
+        "exit": lambda: sys.exit(0),
+        "crash": lambda: os._exit(9),
+        "close": sys.stdout.close,
+        "nan": lambda: {"loss": [float("nan")]},
+        "path": lambda: Path(__file__),
+        "large": lambda: "x" * 100_000,
+        "client": Client,
+        "dev": dev,
+    }[how]()
+
+
+@task(effects="pure")
+def write(text: str) -> Path:
+    Path("out.txt").write_text(text)
+    return Path("out.txt")
+
+
+@task(effects="pure")
+def pages(count: int) -> list[Page]:
+    for number in range(count):
+        Path(f"{number}.txt").write_text(f"page {number}")
+    return [Page(number, Path(f"{number}.txt")) for number in range(count)]
+
+
+@task(effects="pure")
+def shout(file: Path) -> Path:
+    file.write_text(file.read_text().upper() + "!")
+    return file
+
+
+@task(effects="pure")
+def read(file: Path | Page) -> tuple[str, int]:
+    """Also counts the files that the attempt received."""
+    return getattr(file, "file", file).read_text(), sum(path.is_file() for path in Path().rglob("*"))
+
+
+@task(effects="pure")
+def join(files: list[Path]) -> str:
+    return " ".join(file.read_text() for file in files)
+
+
+@subgraph
+def add_twice(a: int, b: int) -> int:
+    return add(add(a, b), b)

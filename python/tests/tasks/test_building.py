@@ -1,0 +1,98 @@
+"""Direct calls, and the mistakes that are found before anything is submitted."""
+
+import asyncio
+import re
+from dataclasses import make_dataclass
+from datetime import datetime
+from http import HTTPStatus
+from pathlib import Path
+
+import pytest
+from steps import Point, add, add_twice, attempt, later, pair, same
+
+from antfarm import Graph, GraphError, UnsupportedValue, task
+
+CYCLE = []
+CYCLE.append(CYCLE)
+
+
+def test_outside_a_graph_a_call_runs_the_function(monkeypatch):
+    with Graph("closed"):
+        add(1)
+    assert (add(1), add.map([1, 2], b=2), add_twice(1, 2), add.__name__) == (2, [3, 4], 5, "add")
+    assert asyncio.run(later(3)) == 3
+    assert attempt()["fence"] == 0
+    monkeypatch.setenv("ANTFARM_FENCE", "9")
+    assert attempt()["fence"] == 9
+
+
+@pytest.mark.parametrize(
+    ("value", "message"),
+    [
+        ({1}, "b cannot travel: it has the type set"),
+        ({"k": [0, Point(b"")]}, "b['k'][1].x cannot travel: it has the type bytes"),
+        (float("nan"), "b cannot travel: JSON has no nan"),
+        ([10**4300], "b[0] cannot travel: the integer has more than 4300 digits"),
+        ({1: 2}, "b cannot travel: the key 1 is not a string"),
+        (["\udc80"], "b[0] cannot travel: '\\udc80' is not valid Unicode"),
+        (HTTPStatus.OK, "b cannot travel: it has the type HTTPStatus; use its .value"),
+        (CYCLE, "b" + "[0]" * 40 + " cannot travel: it contains itself"),
+        (Path("missing"), "b cannot travel: [Errno 2] No such file or directory: 'missing'"),
+        (make_dataclass("Made", [])(), "b cannot travel: a worker cannot import Made"),
+    ],
+)
+def test_a_value_that_cannot_travel_names_its_argument(value, message):
+    for call in (lambda: add(1, value), lambda: add.map([1], b=value)):
+        with Graph("g"), pytest.raises(UnsupportedValue, match=re.escape(f"add(): argument {message}")):
+            call()
+
+
+@pytest.mark.parametrize(
+    ("mistake", "error", "message"),
+    [
+        (lambda: 1 if add(1) else 0, GraphError, "<result of add> has no value .*if_="),
+        (lambda: 0 < add(1) < 5, GraphError, "combine conditions with &"),
+        (lambda: add(1) + 1, GraphError, "pass it to a task"),
+        (lambda: f"{add(1)}", GraphError, "pass it to a task"),
+        (lambda: list(same([1])), GraphError, "map"),
+        (lambda: same([1])[-1], GraphError, "an index from 0"),
+        (lambda: pair(1).right.y, AttributeError, "no field 'y'"),
+        (lambda: same(add(1) > 1), UnsupportedValue, "only in if_"),
+        (lambda: add(c=1), TypeError, r"add\(\): .* argument"),
+        (lambda: add.map([1, {2}]), UnsupportedValue, r"argument a: items\[1\] cannot travel"),
+        (lambda: task(retry=1), TypeError, "unknown option 'retry'"),
+        (lambda: add.options(after=add)(1), GraphError, "after takes the results of calls"),
+        (lambda: add.options(deadline=datetime.fromisoformat("2030-01-01")), GraphError, "time zone"),
+        (lambda: task(lambda: 1)(), GraphError, "top level of a module"),
+        (lambda: Graph("empty").run(), GraphError, "is empty"),
+    ],
+)
+def test_a_mistake_is_reported_at_the_call(mistake, error, message):
+    with Graph("g"), pytest.raises(error, match=message):
+        mistake()
+
+
+def test_a_handle_works_only_in_its_graph():
+    with Graph("one"):
+        handle = add(1)
+    with pytest.raises(GraphError, match="outside `with Graph"):
+        add(handle)
+    with Graph("two"), pytest.raises(GraphError, match="another graph"):
+        add(handle)
+
+
+def test_parameters_are_checked():
+    with Graph("g") as graph:
+        add(graph.param("n", int))
+    with pytest.raises(GraphError, match="parameter n must be a number"):
+        graph.run(params={"n": True})
+    with pytest.raises(GraphError, match="no parameter is named 'm'"):
+        graph.run(params={"m": 1})
+
+
+def test_saving_keeps_a_directory_that_it_did_not_write(tmp_path):
+    (tmp_path / "g.files").mkdir()
+    with Graph("g") as graph:
+        add(1)
+    with pytest.raises(GraphError, match="not from an earlier save"):
+        graph.save(tmp_path / "g.yaml")

@@ -1,0 +1,68 @@
+"""A Path travels as a file."""
+
+from pathlib import Path
+
+import pytest
+import scripts
+from steps import join, pages, read, same, shout, write
+
+from antfarm import Graph, GraphError, subgraph
+
+pytestmark = [pytest.mark.usefixtures("cluster"), pytest.mark.filterwarnings("error::antfarm.GraphWarning")]
+
+
+def test_each_attempt_gets_its_own_copy_of_a_local_file(tmp_path):
+    name = "é {{ file }} [*].txt"
+    scripts.write(tmp_path, {f"a/{name}": "a", f"b/{name}": "b"})
+    a, b = tmp_path / "a" / name, tmp_path / "b" / name
+    (tmp_path / "a/empty").mkdir()
+    a.chmod(0o755)
+    with Graph("local", max_parallel=1) as graph:
+        text, file = join(shout.map([a, b, a, a])), shout(graph.param("file", Path))
+        directory = same.options(returns_files=True)(a.parent)
+    a.unlink()
+    text, file, directory = graph.run(params={"file": b}).result([text, file, directory], to=tmp_path / "to")
+    assert (text, file.name, file.read_text()) == ("A! B! A! A!", name, "B!")
+    assert file.is_relative_to(tmp_path / "to")
+    assert (directory / "empty").is_dir() and (directory / name).stat().st_mode & 0o100
+
+
+def test_an_item_of_a_map_downloads_only_its_own_files():
+    with Graph("narrow") as graph:
+        book = pages(2)
+        found = [read.map(book), read.map(shout.map(write.map("ab"))), read.map(pages(0))]
+    assert graph.run().result(found) == [[("page 0", 1), ("page 1", 1)], [("A!", 1), ("B!", 1)], []]
+
+
+def test_files_pass_through_computed_maps_and_sub_graphs():
+    with Graph("through") as graph:
+        title, letters = write("title"), write.map(same(["a", "b"]))
+
+        @subgraph
+        def both(page):
+            return [shout(page.file), write(join([title, letters[1]]))]
+
+        nested = subgraph(lambda file: subgraph(lambda: shout(file))())
+        pairs = both.map(pages(2))
+        texts = [join(shout.map(letters)), join(pairs[1]), join(nested.map(letters))]
+    run = graph.run()
+    assert run.result(texts) == ["A! B!", "PAGE 1! title b", "A! B!"]
+    assert [file.read_text() for file in run.result([pairs[0][0], letters[1]])] == ["PAGE 0!", "b"]
+
+
+def test_inputs_and_outputs_work_as_in_yaml(tmp_path):
+    (tmp_path / "a").write_text("a")
+    with Graph("declared") as graph:
+        made = write.options(outputs=["out.txt"])("x")
+        found = read.options(inputs={"raw": made})(tmp_path / "a")
+    run = graph.run()
+    assert run.client.read_file(run.id, "write", "out.txt") == b"x"
+    assert run.result(found) == ("a", 3)
+
+
+def test_a_file_over_the_limit_names_its_argument(tmp_path):
+    (tmp_path / "large").write_bytes(bytes(17 << 20))
+    with Graph("large") as graph:
+        read(tmp_path / "large")
+    with pytest.raises(GraphError, match=r"read\(\): argument file, with 17825792 bytes"):
+        graph.run()

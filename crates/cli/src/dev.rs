@@ -19,8 +19,8 @@ use antfarm_cli_support::cluster_dir::ClusterDir;
 use antfarm_cli_support::local_cluster::layout::{Engine, Layout};
 use antfarm_cli_support::local_cluster::supervise::{Group, Pids, Supervision};
 use antfarm_env::{Env, SystemEnvironment};
-use antfarm_forager::Capacity;
-use antfarm_model::{DEFAULT_BUNDLE_BYTES, Resources};
+use antfarm_forager::{Capacity, INSTALL_LABEL};
+use antfarm_model::{DEFAULT_BUNDLE_BYTES, Name, Resources};
 use anyhow::Context;
 use clap::Args;
 use tempfile::TempDir;
@@ -88,6 +88,9 @@ pub(crate) struct Dev {
     /// Let nodes with `run` execute shell commands, in the current directory unless they have files, inputs or outputs
     #[arg(long)]
     allow_shell: bool,
+    /// Let those commands install their dependencies, such as the packages of Python tasks, below --dir
+    #[arg(long, requires = "allow_shell")]
+    allow_install: bool,
     /// Start from this backup; its schedules and open graphs are paused
     #[arg(long, value_name = "FILE")]
     restore: Option<PathBuf>,
@@ -121,7 +124,10 @@ impl Dev {
             |file: &PathBuf| Submission::read(file, self.conversion.format, &conversion, self.run.options(file)?);
         let mut submissions = self.exec.iter().map(read).collect::<anyhow::Result<Vec<_>>>()?;
         self.check_shell(&submissions)?;
-        let scheduling = self.scheduling.scheduling(self.foragers)?;
+        let mut scheduling = self.scheduling.scheduling(self.foragers)?;
+        for labels in scheduling.labels.iter_mut().filter(|_| self.allow_install) {
+            labels.insert(Name::new(INSTALL_LABEL)?, true.to_string());
+        }
         submissions.iter().try_for_each(|submission| check_requires(&scheduling, submission))?;
         submissions.iter_mut().try_for_each(|submission| submission.pack(DEFAULT_BUNDLE_BYTES))?;
         self.download.as_deref().map(Target::create).transpose()?;

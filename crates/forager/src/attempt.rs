@@ -5,6 +5,7 @@ mod exit;
 mod log;
 mod program;
 mod stack_trace;
+mod worker;
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -16,9 +17,10 @@ use serde::{Deserialize, Serialize};
 use tokio::sync::mpsc;
 
 pub(crate) use allocation::{Allocation, GPU_VARIABLE};
-pub(crate) use exit::{failure, interpret_exit};
+pub(crate) use exit::{excerpt, failure, interpret_exit};
 pub(crate) use log::{Log, LogRequest, Slice, at_level};
 pub(crate) use program::{Exit, ExitReport, ExitRules, Measurement, SIGKILL, Start, StartOptions};
+pub(crate) use worker::{WorkerBundle, WorkerCall, WorkerEnd, WorkerLimits};
 
 use crate::process::ProcessMark;
 

@@ -11,6 +11,7 @@ mod resources;
 mod secret;
 mod template;
 mod tool;
+mod workers;
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -20,14 +21,16 @@ use serde::{Deserialize, Serialize};
 
 pub use files::ForagerCache;
 pub use logs::ForagerLogs;
-pub use options::{ForagerOptions, ForagerTls};
+pub use options::{ForagerOptions, ForagerTls, INSTALL_LABEL};
 pub use program::{OnMasked, ProgramOptions};
 pub use proxy::ForagerProxy;
 pub use queen_address::{InvalidQueenAddress, QueenAddress};
 pub use resources::Capacity;
 pub use template::{InvalidTemplate, Template};
 pub use tool::ToolProgram;
+pub use workers::ForagerWorkers;
 
+pub(crate) use options::INSTALL_DIR;
 pub(crate) use resources::is_gpu_id;
 pub(crate) use secret::{SecretError, read_secret};
 pub(crate) use template::{Field, Form, Part};

@@ -104,7 +104,7 @@ impl EventLoop {
             self.attempts.keeper().forget(releasable);
         }
         if !is_handover {
-            self.attempts.files().close().await;
+            self.attempts.close_files().await;
         }
         drop(data_lock);
         Ok(result?)

@@ -7,6 +7,7 @@
 //!
 //! Each transfer is a task. It sends its requests for the leader, and its result, to the event loop as a [`FilesEvent`].
 
+mod archives;
 mod bundles;
 mod directories;
 mod download;
@@ -25,11 +26,14 @@ use antfarm_protocol::{AttemptRef, ForagerStore, Outcome, TaskFiles};
 use antfarm_store::{Cache, Store};
 use tokio::sync::mpsc;
 
+use crate::attempt::WorkerBundle;
 use crate::config::{ConfigError, ForagerOptions};
 use crate::error::StartError;
+use archives::{Archives, MAX_ARCHIVES};
 use bundles::Bundles;
 use directories::Directories;
 pub(crate) use download::DownloadFailure;
+use download::Target;
 use leader::Leader;
 pub(crate) use leader::Request;
 use store_check::StoreCheck;
@@ -56,6 +60,7 @@ pub(crate) enum FilesEvent {
 pub(crate) struct Files {
     context: Arc<Context>,
     directories: Directories,
+    archives: Archives,
 }
 
 /// What all transfers share.
@@ -86,6 +91,7 @@ impl Files {
         open: BTreeSet<AttemptRef>,
         events: mpsc::Sender<FilesEvent>,
     ) -> Result<Self, StartError> {
+        let archives = Archives::open(root.join("workers"), open.clone());
         let directories = Directories::open(env, root.join("attempts"), open).await;
         let directories =
             directories.map_err(|source| StartError::System { what: "listing the private directories", source })?;
@@ -98,7 +104,7 @@ impl Files {
             store: StoreCheck::start(env, store, events.clone()),
             events,
         };
-        Ok(Self { context: Arc::new(context), directories })
+        Ok(Self { context: Arc::new(context), directories, archives })
     }
 
     pub(crate) fn store(&self) -> Option<&Store> {
@@ -116,9 +122,29 @@ impl Files {
     }
 
     /// Creates the attempt's private directory and fills it. [`FilesEvent::Downloaded`] follows.
-    pub(crate) fn download(&mut self, files: TaskFiles, graph: Name) -> Transfer {
-        let directory = self.directories.reserve(files.attempt);
-        download::start(Arc::clone(&self.context), files, graph, directory)
+    ///
+    /// A persistent attempt's bundle goes into an archive instead, and it has a private directory only for inputs and
+    /// outputs. Returns `None` if that leaves nothing to do.
+    pub(crate) fn download(&mut self, mut files: TaskFiles, graph: &Name, is_persistent: bool) -> Option<Transfer> {
+        let digest = files.bundle.filter(|_| is_persistent);
+        let mut archive = digest.map(|digest| self.archives.reserve(&self.context.env, files.attempt, digest));
+        if archive.take_if(|archive| archive.is_written()).is_some() {
+            files.bundle = None;
+        }
+        let needs_directory = !is_persistent || files.has_inputs || !files.outputs.is_empty();
+        let directory = needs_directory.then(|| self.directories.reserve(files.attempt));
+        (needs_directory || archive.is_some())
+            .then(|| download::start(Arc::clone(&self.context), files, graph.clone(), Target { directory, archive }))
+    }
+
+    /// The bundle of a persistent attempt whose download has ended.
+    pub(crate) fn worker_bundle(&self, attempt: &AttemptRef) -> Option<WorkerBundle> {
+        self.archives.find(attempt)
+    }
+
+    /// Records that the attempt did not start. Its archive is written again, in case it was removed or damaged.
+    pub(crate) fn not_started(&self, attempt: &AttemptRef) {
+        self.archives.invalidate(attempt);
     }
 
     /// Stores the outputs in the attempt's private directory. [`FilesEvent::Uploaded`] follows.
@@ -134,12 +160,14 @@ impl Files {
     /// Marks the private directory of an ended attempt for [`remove_released`](Self::remove_released).
     pub(crate) fn release(&mut self, attempt: &AttemptRef) {
         self.directories.release(attempt);
+        self.archives.release(attempt);
     }
 
     /// Starts removing the released directories. The attempts' ends must be in the journal, because the next forager
     /// process would otherwise resume an upload from what is left.
     pub(crate) fn remove_released(&mut self) {
         self.directories.remove_released();
+        self.directories.remove(self.archives.take_unused(MAX_ARCHIVES));
     }
 
     /// Removes the directory of a download that ended after its attempt, and may have written to it after its removal.
@@ -148,8 +176,9 @@ impl Files {
         self.directories.release(attempt);
     }
 
-    /// Waits briefly for the removals that have started.
-    pub(crate) async fn close(&self) {
+    /// Removes the archives of workers, and waits briefly for the removals that have started.
+    pub(crate) async fn close(&mut self) {
+        self.directories.remove(self.archives.take_unused(0));
         self.directories.flush().await;
     }
 }

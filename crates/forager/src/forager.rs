@@ -1,12 +1,15 @@
 //! Starts a forager, and provides the handle to drain it, stop it and wait for it.
 
+use std::fs::DirBuilder;
 use std::io;
+use std::os::unix::fs::DirBuilderExt;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 use std::time::Duration;
 
 use antfarm_env::{Env, Net};
-use antfarm_model::{Limits, Resources};
+use antfarm_model::{Limits, Name, Resources};
 use antfarm_protocol::{Extension, ForagerResources};
 use antfarm_storage::{DataFolderLock, Disk};
 use futures_util::future::BoxFuture;
@@ -15,7 +18,7 @@ use tokio::sync::{Notify, mpsc, oneshot, watch};
 use crate::attempt::{ResultLimit, StopCause};
 use crate::binding_file::BindingFile;
 use crate::cgroup::AttemptGroup;
-use crate::config::{ForagerConfig, ForagerOptions};
+use crate::config::{ForagerConfig, ForagerOptions, INSTALL_DIR, INSTALL_LABEL};
 use crate::error::{StartError, StopError};
 use crate::event_loop::{
     AttemptLogs, Attempts, Cluster, EventLoop, Identity, Inboxes, Lease, Recorder, ShutdownRequest,
@@ -129,12 +132,14 @@ impl Forager {
         let (status_out, status) = watch::channel(Status::default());
         let result_bytes = ResultLimit::new(Limits::default().result_bytes as usize);
         let logs = LogStore::open(&env, Arc::clone(&disk), &data, options.logs.retention(), attempt_events.clone());
-        let keeper_context = keeper::Context {
+        let install_dir = options.allow_install.then(|| offer_install(&mut config, &data)).transpose()?;
+        let mut keeper_context = keeper::Context {
             env: env.clone(),
             keeper_kind: host.keeper.clone(),
             data,
             hides_credentials,
             cgroup: options.cgroup.clone(),
+            worker_limits: options.workers.limits(config.slots, options.resources.amounts()),
             result_bytes: result_bytes.clone(),
             events: attempt_events.clone(),
         };
@@ -144,7 +149,8 @@ impl Forager {
             found => found,
         };
         if let Some(keeper) = found.as_ref().and_then(keeper::Connection::process) {
-            open_files::fit_slots(&mut config, keeper.id());
+            open_files::fit_slots(&mut config, options.may_have_workers(), keeper.id());
+            keeper_context.worker_limits.slots = config.slots;
         }
         let lease = found.as_ref().map_or(Deadlines::PAST, |found| found.inventory.lease);
         let level = found.as_ref().map_or(KeeperLevel::LATEST, |found| found.inventory.level);
@@ -163,7 +169,7 @@ impl Forager {
             result_bytes,
         };
         let session_context = session_context(&env, dialer, events, (&config, &options), level);
-        let (tools, config) = (Tools::of(&config, &options, level), Arc::new(config));
+        let (tools, config) = (Tools::of(&config, &options, install_dir, level), Arc::new(config));
         let cluster = Cluster::connect(
             session_context,
             Arc::clone(&config),
@@ -239,6 +245,14 @@ impl ForagerHandle {
         // The request is dropped if the forager has exited, or its queue is full.
         let _ = self.shutdown_requests.try_send(request);
     }
+}
+
+/// Creates the directory for dependencies, and adds the label that announces it.
+fn offer_install(config: &mut ForagerConfig, data: &Path) -> Result<PathBuf, StartError> {
+    config.labels.insert(Name::new(INSTALL_LABEL).expect("a valid name"), true.to_string());
+    let dir = data.join(INSTALL_DIR);
+    let created = DirBuilder::new().recursive(true).mode(0o700).create(&dir);
+    created.map(|()| dir).map_err(|source| system("creating the directory for `allow_install`", source))
 }
 
 fn session_context(

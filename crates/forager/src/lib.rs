@@ -46,8 +46,8 @@ pub use calls::Calls;
 pub use compat::{Keeping, Workshop};
 pub use config::{
     Capacity, ConfigError, DEFAULT_KILL_GRACE, DEFAULT_PREFETCH, DEFAULT_SLOTS, ForagerCache, ForagerConfig,
-    ForagerLogs, ForagerOptions, ForagerProxy, ForagerTls, InvalidQueenAddress, InvalidTemplate, MAX_SLOTS, OnMasked,
-    ProgramOptions, QueenAddress, Template, ToolProgram,
+    ForagerLogs, ForagerOptions, ForagerProxy, ForagerTls, ForagerWorkers, INSTALL_LABEL, InvalidQueenAddress,
+    InvalidTemplate, MAX_SLOTS, OnMasked, ProgramOptions, QueenAddress, Template, ToolProgram,
 };
 pub use error::{StartError, StopError};
 pub use forager::{Forager, ForagerHandle};

@@ -13,6 +13,7 @@ mod proc_files;
 mod requirements;
 mod search;
 mod tree;
+mod worker_tree;
 
 pub(crate) use backoff::Backoff;
 pub(crate) use leftovers::{Leftover, kill_leftovers};
@@ -21,10 +22,13 @@ pub(crate) use memory::TreeMemory;
 pub(crate) use pinned::PinnedProcess;
 #[cfg(test)]
 pub(crate) use pinned::is_running;
-pub(crate) use proc_files::{boot_id, lease_sentry_mark, listed_children, load_average_percent, sentry_mark};
+pub(crate) use proc_files::{
+    boot_id, lease_sentry_mark, listed_children, load_average_percent, sentry_grace_ms, sentry_mark,
+};
 pub(crate) use requirements::check_requirements;
 pub(crate) use search::{Search, sum_all};
 pub(crate) use tree::{children, kill_descendants};
+pub(crate) use worker_tree::WorkerTree;
 
 /// The environment variable that identifies a sentry. Programs do not inherit it.
 pub const SENTRY_VARIABLE: &str = "ANTFARM_SENTRY";
@@ -32,6 +36,9 @@ pub const SENTRY_VARIABLE: &str = "ANTFARM_SENTRY";
 /// The prefix of `SENTRY_VARIABLE`'s value for a sentry that is reused for guarded attempts. A forager of version 0.1.0
 /// cannot parse such a value, and so kills the sentry and its descendants when the lease ends.
 pub(crate) const LEASE_PREFIX: &str = "lease-";
+
+/// The environment variable of such a sentry that holds its disconnect grace in milliseconds.
+pub(crate) const GRACE_VARIABLE: &str = "ANTFARM_SENTRY_GRACE";
 
 /// The environment variable that identifies an attempt's processes, even those that left its process group.
 pub(crate) const MARK_VARIABLE: &str = "ANTFARM_RUN";

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use antfarm_client::Client;
 use antfarm_env::{Env, Identity};
-use antfarm_forager::{Capacity, ForagerConfig, ForagerOptions, ProgramOptions, ToolProgram};
+use antfarm_forager::{Capacity, ForagerConfig, ForagerOptions, INSTALL_LABEL, ProgramOptions, ToolProgram};
 use antfarm_model::{Labels, MemberId, Name, Order, Placement, Span};
 use antfarm_queen::{EngineKind, InitialMember, QueenConfig, QueenOptions, RaftConfig};
 use antfarm_store::StoreConfig;
@@ -62,7 +62,7 @@ pub struct Scheduling {
     pub order: Order,
     /// The queens' `scheduler.placement` setting: which forager gets a node.
     pub placement: Placement,
-    /// The labels of forager 1, forager 2 and so on. Further foragers have none.
+    /// The labels of forager 1, forager 2 and so on. Further foragers have none. [`INSTALL_LABEL`] sets `allow_install`.
     pub labels: Vec<Labels>,
 }
 
@@ -344,6 +344,8 @@ impl Layout {
         options.store = store.cloned();
         options.append_dirs = self.secure.then(|| vec![self.ledgers()]);
         (options.allow_shell, options.shell_cwd) = (shell_cwd.is_some(), shell_cwd.map(Path::to_owned));
+        options.allow_install =
+            options.allow_shell && config.labels.remove(INSTALL_LABEL).is_some_and(|value| value == "true");
         let programs = tools.iter().filter(|tool| tool.options != ProgramOptions::default());
         options.programs = programs.map(|tool| (tool.manifest.name.clone(), tool.options.clone())).collect();
         config.check_with_options(&options).map_err(|why| Stop::usage(why.to_string()))?;

@@ -1,6 +1,7 @@
 //! The options of `antfarm dev` that choose scheduling policies and label foragers.
 
 use antfarm_cli_support::local_cluster::layout::Scheduling;
+use antfarm_forager::INSTALL_LABEL;
 use antfarm_model::{Labels, MAX_LABEL_BYTES, MAX_LABELS, Name, Order, Placement, labels_fit};
 use clap::Args;
 use clap::builder::{PossibleValuesParser, TypedValueParser};
@@ -80,7 +81,14 @@ pub(super) fn check_requires(Scheduling { labels, .. }: &Scheduling, submission:
     for (node, requires) in submission.graph.nodes.iter().filter_map(|node| Some((&node.id, node.requires.as_ref()?))) {
         let meets = |labels: &Labels| requires.iter().all(|(name, value)| labels.get(name) == Some(value));
         if !labels.is_empty() && !labels.iter().any(meets) {
-            let options: Vec<_> = requires.iter().map(|(name, value)| format!("--label {name}={value}")).collect();
+            let option = |(name, value): (&Name, _)| {
+                if name.as_str() == INSTALL_LABEL {
+                    "--allow-install".to_owned()
+                } else {
+                    format!("--label {name}={value}")
+                }
+            };
+            let options: Vec<_> = requires.iter().map(option).collect();
             return Err(Stop::usage(format!(
                 "{}: no forager has the labels that the node {} requires; add {}",
                 submission.file,

@@ -73,6 +73,8 @@ struct ToolDocument {
     no_retry_exit_codes: Vec<i32>,
     #[serde(default)]
     allow_files: bool,
+    #[serde(default)]
+    persistent: bool,
     cost_class: CostClass,
     #[serde(default)]
     effects: EffectClass,
@@ -123,6 +125,9 @@ pub(crate) fn read_manifests(path: &Path) -> anyhow::Result<Vec<Tool>> {
     let (name, text) = Source::read_text(path)?;
     let mut table: toml::Table =
         text.parse().map_err(|error: toml::de::Error| invalid_error(&name, &[error.to_string()]))?;
+    if table.is_empty() {
+        return Err(invalid_error(&name, &["it declares no tool".to_owned(), EXAMPLE.to_owned()]));
+    }
     if table.contains_key("tools") {
         return parse(&text).map_err(|errors| located(&name, &text, &errors));
     }
@@ -187,6 +192,7 @@ fn check(name: &str, tool: ToolDocument) -> Result<Tool, Vec<String>> {
     (options.argv, options.output, options.cwd) = (tool.argv, tool.output, tool.cwd);
     (options.env, options.secret_env, options.on_masked) = (tool.env, tool.secret_env, tool.on_masked);
     (options.no_retry_exit_codes, options.allow_files) = (tool.no_retry_exit_codes, tool.allow_files);
+    options.persistent = tool.persistent;
     errors.extend(options.errors().iter().map(|error| format!("tools.{name}.{error}")));
     let defaults =
         if name == SHELL_TOOL { Manifest::shell() } else { Manifest::new(placeholder_name(), tool.cost_class) };
@@ -340,6 +346,16 @@ mod tests {
             tools.b c.name: a name consists of A-Z, a-z, 0-9, '.', '_' and '-'; ' ' is not allowed
             tools.b c.retries: must be at most 1000, not 5000"#]];
         expected.assert_eq(&parse(text).expect_err("faults").join("\n"));
+    }
+
+    #[test]
+    fn an_empty_tools_file_is_refused_with_an_example() {
+        let file = tempfile::NamedTempFile::new().expect("a temporary file");
+        for text in ["", "# nothing yet\n"] {
+            std::fs::write(&file, text).expect("a file");
+            let error = read_manifests(file.path()).expect_err(text).to_string();
+            assert!(error.contains("it declares no tool") && error.contains("[tools.shout]"), "{error}");
+        }
     }
 
     #[test]

@@ -4,7 +4,7 @@ use antfarm_model::{OutputFormat, PERMANENT_FAILURE, Resource};
 use antfarm_protocol::{FailureKind, JsonText, LARGEST_LOG_BYTES, Outcome};
 use serde_json::Value;
 
-use crate::attempt::{End, Exit, ExitReport, ExitRules, Log, Measurement, SIGKILL, stack_trace};
+use crate::attempt::{End, Exit, ExitReport, ExitRules, Log, Measurement, SIGKILL, WorkerEnd, stack_trace};
 use crate::config::OnMasked;
 
 /// `EX_TEMPFAIL`: the exit status by which a program reports a temporary failure that is worth a retry.
@@ -40,7 +40,7 @@ pub(crate) fn interpret_exit(ended: &ExitReport, rules: &ExitRules, result_bytes
         append_output(log, ended);
     }
     match ended.stopped {
-        Some(cause) => End::Stopped { cause, own: matches!(ended.exit, Exit::Code(_)).then_some(own) },
+        Some(cause) => End::Stopped { cause, own: ended.exit.status().map(|_| own) },
         None => End::Finished(own),
     }
 }
@@ -51,10 +51,15 @@ pub(crate) fn failure(kind: FailureKind, mut message: String) -> Outcome {
     Outcome::Failed { kind, message: message.into() }
 }
 
+/// The beginning of an unusable output.
+pub(crate) fn excerpt(output: &[u8]) -> String {
+    String::from_utf8_lossy(output).chars().take(EXCERPT_CHARACTERS).collect()
+}
+
 fn outcome(ended: &ExitReport, rules: &ExitRules, result_bytes: usize) -> Outcome {
     let is_external = ended.stopped.is_none();
     let (kind, mut summary) = match &ended.exit {
-        Exit::Code(0) => match result(ended, rules, result_bytes) {
+        Exit::Code(0) | Exit::Worker(WorkerEnd::Result) => match result(ended, rules, result_bytes) {
             Ok(_) if ended.masked == Some(OnMasked::Fail) => {
                 return failure(FailureKind::BadResult, MASKED_RESULT.to_owned());
             }
@@ -69,10 +74,18 @@ fn outcome(ended: &ExitReport, rules: &ExitRules, result_bytes: usize) -> Outcom
         Exit::Code(code) => (FailureKind::Exit, format!("exit code {code}")),
         Exit::Signal(SIGKILL) => (FailureKind::Signal, describe_kill(ended.measurement)),
         Exit::Signal(signal) => (FailureKind::Signal, format!("ended by signal {signal}")),
-        Exit::NotStarted(why) => return failure(FailureKind::NotStarted, why.clone()),
+        Exit::Worker(WorkerEnd::Error { message, status: EXIT_TEMPORARY, .. }) => {
+            (FailureKind::Temporary, message.clone())
+        }
+        Exit::Worker(WorkerEnd::Error { message, status: EXIT_FENCED, .. }) => (FailureKind::Fenced, message.clone()),
+        Exit::Worker(WorkerEnd::Error { message, .. }) => (FailureKind::Exit, message.clone()),
+        // As after a signal, it is unknown whether the attempt had its effect.
+        Exit::Worker(WorkerEnd::Unanswered(why)) => (FailureKind::Signal, why.clone()),
+        Exit::NotStarted(why) => (FailureKind::NotStarted, why.clone()),
         Exit::Unknown => return Outcome::Interrupted,
     };
-    if matches!(ended.exit, Exit::Code(code) if rules.no_retry_exit_codes.contains(&code)) {
+    let forbids_retry = matches!(ended.exit, Exit::Worker(WorkerEnd::Error { retry: false, .. }));
+    if forbids_retry || ended.exit.status().is_some_and(|code| rules.no_retry_exit_codes.contains(&code)) {
         summary.insert_str(0, PERMANENT_FAILURE);
     }
     let printed = if ended.log.trim_ascii().is_empty() { &ended.output } else { &ended.log };
@@ -91,15 +104,21 @@ fn describe_kill(measurement: Option<Measurement>) -> String {
 fn result(ended: &ExitReport, rules: &ExitRules, limit: usize) -> Result<JsonText, (FailureKind, String)> {
     let set = |value| if rules.is_shell { format!("`output: {value}`") } else { format!("`output = \"{value}\"`") };
     let too_large = || {
+        let remedy = if matches!(ended.exit, Exit::Worker(_)) {
+            "write it to an output file".to_owned()
+        } else {
+            format!(
+                "set {} if the output is not needed as a result, store it elsewhere and print its location",
+                set("log")
+            )
+        };
         let message = format!(
-            "the program succeeded, but its result is larger than {limit} bytes; set {} if the output is not needed as a \
-             result, store it elsewhere and print its location, or raise limits.result_bytes",
-            set("log")
+            "the program succeeded, but its result is larger than {limit} bytes; {remedy}, or raise limits.result_bytes"
         );
         (FailureKind::ResultTooLarge, message)
     };
     let unusable = |problem: &str, remedy: &str| {
-        let excerpt: String = String::from_utf8_lossy(&ended.output).chars().take(EXCERPT_CHARACTERS).collect();
+        let excerpt = excerpt(&ended.output);
         let message = format!("the program succeeded, but its standard output {excerpt:?} {problem}; set {remedy}");
         (FailureKind::BadResult, message)
     };

@@ -7,7 +7,7 @@ use antfarm_model::{OutputFormat, ResourceUsage};
 use antfarm_protocol::AttemptRef;
 use serde::{Deserialize, Serialize};
 
-use crate::attempt::{Allocation, StopCause};
+use crate::attempt::{Allocation, StopCause, WorkerCall, WorkerEnd};
 use crate::config::OnMasked;
 
 /// The number of SIGKILL, as it appears in [`Exit::Signal`].
@@ -46,6 +46,9 @@ pub(crate) struct StartOptions {
     /// The attempt's resources, if it has a request. `KeeperRequest::StartAllocated` carries them.
     #[serde(skip)]
     pub(crate) allocation: Option<Box<Allocation>>,
+    /// Set if the attempt runs in a persistent worker. `KeeperRequest::StartPersistent` carries it.
+    #[serde(skip)]
+    pub(crate) worker: Option<Box<WorkerCall>>,
 }
 
 /// How to interpret a program's exit. The keeper stores these rules, so that they still apply after the forager
@@ -127,4 +130,17 @@ pub(crate) enum Exit {
     NotStarted(String),
     /// The exit was not observed, for example because the sentry or keeper died.
     Unknown,
+    /// The attempt ran in a persistent worker. Needs keeper protocol level 5.
+    Worker(WorkerEnd),
+}
+
+impl Exit {
+    /// The exit status, or what a worker's reply has in its place.
+    pub(crate) fn status(&self) -> Option<i32> {
+        match self {
+            Self::Code(code) => Some(*code),
+            Self::Worker(end) => end.as_exit().status(),
+            Self::Signal(_) | Self::NotStarted(_) | Self::Unknown => None,
+        }
+    }
 }

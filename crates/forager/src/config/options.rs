@@ -10,10 +10,30 @@ use serde::{Deserialize, Serialize};
 use toml::{Table, Value};
 
 use super::program::{ProgramsDocument, is_default};
-use super::{Capacity, ConfigError, ForagerCache, ForagerConfig, ForagerLogs, ForagerProxy, ProgramOptions};
+use super::{
+    Capacity, ConfigError, ForagerCache, ForagerConfig, ForagerLogs, ForagerProxy, ForagerWorkers, ProgramOptions,
+};
 
-const KEYS: [&str; 10] =
-    ["allow_shell", "shell_cwd", "append_dirs", "logs", "store", "cache", "tls", "proxy", "resources", "enforcement"];
+/// The label, with the value `true`, of a forager that sets `allow_install`.
+pub const INSTALL_LABEL: &str = "antfarm.install";
+
+/// The subdirectory of the data directory into which `run` commands may install dependencies.
+pub(crate) const INSTALL_DIR: &str = "installed";
+
+const KEYS: [&str; 12] = [
+    "allow_shell",
+    "shell_cwd",
+    "append_dirs",
+    "logs",
+    "store",
+    "cache",
+    "tls",
+    "proxy",
+    "resources",
+    "enforcement",
+    "allow_install",
+    "workers",
+];
 
 /// The settings of a forager that are not in `ForagerConfig`. Callers build that type with struct literals, so a new
 /// field there would break them.
@@ -24,6 +44,9 @@ pub struct ForagerOptions {
     /// Whether the forager runs the `run` commands of nodes.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub allow_shell: bool,
+    /// Whether those commands get a lasting directory for their dependencies. Needs `allow_shell`.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub allow_install: bool,
     /// The working directory of nodes' `run` commands. If unset, each attempt gets an empty directory.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub shell_cwd: Option<PathBuf>,
@@ -47,6 +70,9 @@ pub struct ForagerOptions {
     /// The limits of the cache of bundles and inputs.
     #[serde(skip_serializing_if = "is_default")]
     pub cache: ForagerCache,
+    /// When the workers of persistent tools retire.
+    #[serde(skip_serializing_if = "is_default")]
+    pub workers: ForagerWorkers,
     /// An object store to use instead of `store`.
     #[serde(skip)]
     #[doc(hidden)]
@@ -119,6 +145,10 @@ impl ForagerOptions {
     pub fn tls_files(&self) -> Option<Files> {
         let tls = self.tls.clone()?;
         Some(Files { ca: tls.ca?, cert: tls.cert?, key: tls.key? })
+    }
+
+    pub(crate) fn may_have_workers(&self) -> bool {
+        self.allow_shell || self.programs.values().any(|program| program.persistent)
     }
 
     pub(crate) fn enforcement_in_force(&self) -> Enforcement {
@@ -194,6 +224,9 @@ impl ForagerConfig {
         match self.check() {
             Err(ConfigError::NoTools) if options.allow_shell => {}
             checked => checked?,
+        }
+        if options.allow_install && !options.allow_shell {
+            return Err(ConfigError::Toml("`allow_install` needs `allow_shell = true`".to_owned()));
         }
         if self.tools.contains_key(SHELL_TOOL) {
             return Err(ConfigError::Toml(format!("the tool name {SHELL_TOOL} is reserved; set `allow_shell = true`")));
@@ -347,6 +380,7 @@ mod tests {
     fn invalid_tool_options_are_refused() {
         let check = |text: &str| parse("", text).and_then(|(config, options)| config.check_with_options(&options));
         assert_eq!(check("builtin_tools = false\nallow_shell = true"), Ok(()));
+        assert!(check("allow_install = true").is_err_and(|error| error.to_string().contains("needs `allow_shell")));
         for (keys, cause) in [
             ("argv = ['{{ a']", "line 6"),
             ("output = 'txt'", "`text`"),
@@ -360,6 +394,10 @@ mod tests {
             ("on_masked = 'ignore'", "`warn` or `fail`"),
             ("on_masked = 'fail'", "tools.t.on_masked: has no effect"),
             ("no_retry_exit_codes = [0]", "not 0"),
+            ("persistent = true\nargv = ['a']", "tools.t.persistent: excludes `argv`"),
+            ("persistent = true\noutput = 'text'", "tools.t.persistent: excludes `output`"),
+            ("[workers]\nmax_attempts = 0", "nonzero"),
+            ("[workers]\nidle_timeout = 'soon'", "invalid duration"),
             ("[tools.'antfarm.shell']\ncommand = ['a']", "reserved"),
         ] {
             let error = check(&format!("[tools.t]\ncommand = ['a']\n{keys}")).expect_err(keys).to_string();

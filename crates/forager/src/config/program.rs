@@ -18,6 +18,9 @@ pub struct ProgramOptions {
     /// [`ToolProgram`](super::ToolProgram) holds the value.
     #[serde(skip_serializing, deserialize_with = "ignore")]
     command: (),
+    /// Whether the program is a worker, which stays alive and takes one attempt after another.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub persistent: bool,
     /// Arguments that follow `command`, filled from the node's `args`.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub argv: Vec<Template>,
@@ -61,8 +64,8 @@ pub enum OnMasked {
 
 impl ProgramOptions {
     /// The TOML keys of these options.
-    pub(super) const KEYS: [&str; 8] =
-        ["argv", "output", "cwd", "allow_files", "env", "secret_env", "on_masked", "no_retry_exit_codes"];
+    pub(super) const KEYS: [&str; 9] =
+        ["persistent", "argv", "output", "cwd", "allow_files", "env", "secret_env", "on_masked", "no_retry_exit_codes"];
 
     /// Resolves relative paths against `directory`, the directory of the configuration file.
     pub fn resolve(&mut self, directory: &Path) {
@@ -89,6 +92,12 @@ impl ProgramOptions {
         if self.allow_files && self.cwd.is_some() {
             errors
                 .push("allow_files: excludes `cwd`, because files go into a private directory; remove one".to_owned());
+        }
+        if self.persistent && !self.argv.is_empty() {
+            errors.push("persistent: excludes `argv`, because a worker receives `args` in each request".to_owned());
+        }
+        if self.persistent && self.output != OutputFormat::Json {
+            errors.push("persistent: excludes `output`, because a worker's result is in its reply".to_owned());
         }
         if self.on_masked == OnMasked::Fail && self.secret_env.is_empty() {
             errors.push("on_masked: has no effect, because only the values in secret_env are masked".to_owned());

@@ -16,7 +16,7 @@ use std::time::Duration;
 
 use antfarm_env::Env;
 use antfarm_model::{CostClass, EffectClass, ResourceUsage, Resources, Span};
-use antfarm_protocol::{Accept, Assign, AttemptKey, AttemptRef, Cancel, LongestLease, Outcome, TaskFiles};
+use antfarm_protocol::{Accept, Assign, AttemptKey, AttemptRef, Cancel, FailureKind, LongestLease, Outcome, TaskFiles};
 use antfarm_storage::StorageError;
 
 use super::cluster::{Cluster, Identity};
@@ -252,7 +252,8 @@ impl Attempts {
             self.count_call(attempt);
             let (grace, key) = (self.lease.grace_of(&attempt), self.keys.take(&attempt));
             let allocation = self.allocations.find(&attempt).cloned().map(Box::new);
-            let job = Job { assign, mark, grace, key, directory, allocation };
+            let job =
+                Job { assign, mark, grace, key, directory, bundle: self.files.worker_bundle(&attempt), allocation };
             self.table.launched(&attempt, self.runner.start(tool, job));
             self.accepted.push(attempt);
         }
@@ -334,6 +335,9 @@ impl Attempts {
         cluster: &mut Cluster,
     ) -> Result<(), StorageError> {
         self.allocations.release(&attempt);
+        if matches!(end, End::Finished(Outcome::Failed { kind: FailureKind::NotStarted, .. })) {
+            self.files.not_started(&attempt);
+        }
         // Otherwise, a previous forager process has already journaled the program's end.
         let Some(running) = self.table.find(&attempt).filter(|running| !running.is_uploading()) else { return Ok(()) };
         let report = match end {

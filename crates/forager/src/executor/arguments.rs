@@ -97,6 +97,26 @@ impl<'a> ShellCall<'a> {
     }
 }
 
+/// The arguments of the shell tool for a node with `persistent`.
+#[derive(Deserialize)]
+pub(super) struct ShellWorkerCall<'a> {
+    /// The script that starts a worker.
+    pub(super) worker: String,
+    #[serde(borrow)]
+    pub(super) args: &'a RawValue,
+}
+
+impl<'a> ShellWorkerCall<'a> {
+    /// The leader writes `worker` first, so the arguments need not be parsed for this.
+    pub(super) fn matches(json: &str) -> bool {
+        json.starts_with(r#"{"worker":"#)
+    }
+
+    pub(super) fn parse(json: &'a str) -> Result<Self, ArgumentError> {
+        serde_json::from_str(json).map_err(|_| ArgumentError::NotShell)
+    }
+}
+
 /// Returns a string unquoted, and any other value as its JSON text, so that numbers keep their digits.
 fn text<'a>(name: &str, json: &'a str) -> Result<Cow<'a, str>, ArgumentError> {
     if !json.starts_with('"') {

@@ -8,7 +8,7 @@ use antfarm_model::{Name, Span};
 use antfarm_protocol::Assign;
 use antfarm_storage::Disk;
 
-use crate::attempt::{Allocation, ResultLimit};
+use crate::attempt::{Allocation, ResultLimit, WorkerBundle};
 
 /// An attempt to execute.
 #[derive(Debug)]
@@ -23,6 +23,8 @@ pub(crate) struct Job {
     pub(crate) key: Option<String>,
     /// The absolute path of the attempt's private directory, if it has files.
     pub(crate) directory: Option<PathBuf>,
+    /// The graph's bundle, if the attempt runs in a worker.
+    pub(crate) bundle: Option<WorkerBundle>,
     /// The attempt's resources, if it has a request.
     pub(crate) allocation: Option<Box<Allocation>>,
 }

@@ -4,14 +4,16 @@ use std::path::PathBuf;
 
 use antfarm_model::{EffectClass, OutputFormat, PERMANENT_FAILURE};
 
-use crate::attempt::{ExitRules, Start, StartOptions};
+use crate::attempt::{ExitRules, Start, StartOptions, WorkerCall};
 use crate::config::{SecretError, read_secret};
-use crate::executor::arguments::{ArgumentError, ShellCall, fill};
+use crate::executor::arguments::{ArgumentError, ShellCall, ShellWorkerCall, fill};
 use crate::executor::{Job, Program};
 use crate::process::MARK_VARIABLE;
 
 /// The shell command line. With `-e`, a multi-line script fails at the first command that fails.
 const SHELL: [&str; 4] = ["/bin/sh", "-e", "-c", "--"];
+
+const INSTALL_VARIABLE: &str = "ANTFARM_INSTALL_DIR";
 
 /// Why a program cannot be started.
 #[derive(Debug, thiserror::Error)]
@@ -31,12 +33,13 @@ pub(crate) fn prepare(
 ) -> Result<(Start, StartOptions), PrepareError> {
     let Job { assign, mark, .. } = job;
     let json = assign.work.args.as_str();
+    let is_persistent = program.is_persistent(json);
     let mut start = Start {
         attempt: assign.attempt,
         mark: *mark,
         guarded: assign.work.effects == EffectClass::Guarded,
         command: Vec::new(),
-        environment: environment(job),
+        environment: if is_persistent { Vec::new() } else { environment(job) },
         input: String::new(),
         output_bytes: result_bytes as u64,
     };
@@ -56,24 +59,48 @@ pub(crate) fn prepare(
                 secret_variables: options.secret_env.keys().cloned().collect(),
                 rules: ExitRules { output: options.output, no_retry_exit_codes, is_shell: false },
                 on_masked: options.on_masked,
-                allocation: None,
+                ..StartOptions::default()
             }
         }
-        Program::Shell { cwd } => {
-            let call = ShellCall::parse(json)?;
-            start.environment.extend(call.variables()?);
-            let output = call.output.unwrap_or(OutputFormat::Log);
-            start.command = SHELL.map(str::to_owned).into_iter().chain([call.run]).collect();
+        Program::Shell { cwd, install_dir } => {
+            let output = prepare_shell(&mut start, json)?;
+            start
+                .environment
+                .extend(install_dir.iter().map(|dir| (INSTALL_VARIABLE.to_owned(), dir.display().to_string())));
             let rules = ExitRules { output, no_retry_exit_codes: Vec::new(), is_shell: true };
             StartOptions { cwd: cwd.as_ref().map(absolute), rules, ..StartOptions::default() }
         }
     };
-    if let Some(directory) = &job.directory {
+    if is_persistent {
+        options.cwd.take_if(|_| job.bundle.is_some());
+        options.worker = Some(Box::new(WorkerCall {
+            tool: matches!(program, Program::Configured { .. }).then(|| assign.work.tool.clone()),
+            bundle: job.bundle.clone(),
+            variables: environment(job),
+            dir: job.directory.clone(),
+            kills_on_failure: !assign.work.effects.may_overlap(),
+        }));
+    } else if let Some(directory) = &job.directory {
         start.environment.extend(directory.to_str().map(|path| ("PWD".to_owned(), path.to_owned())));
         options.cwd = Some(directory.clone());
     }
     options.allocation.clone_from(&job.allocation);
     Ok((start, options))
+}
+
+/// Sets the command and the arguments of a node with `run`, and returns the format of its result.
+fn prepare_shell(start: &mut Start, json: &str) -> Result<OutputFormat, ArgumentError> {
+    let (script, output) = if ShellWorkerCall::matches(json) {
+        let call = ShellWorkerCall::parse(json)?;
+        call.args.get().clone_into(&mut start.input);
+        (call.worker, OutputFormat::Json)
+    } else {
+        let call = ShellCall::parse(json)?;
+        start.environment.extend(call.variables()?);
+        (call.run, call.output.unwrap_or(OutputFormat::Log))
+    };
+    start.command = SHELL.map(str::to_owned).into_iter().chain([script]).collect();
+    Ok(output)
 }
 
 fn environment(Job { assign, mark, key, .. }: &Job) -> Vec<(String, String)> {

@@ -4,9 +4,11 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use antfarm_model::{Manifest, Name};
+use antfarm_model::{Manifest, Name, SHELL_TOOL};
+use antfarm_protocol::Work;
 
 use crate::config::{BUILT_IN, ForagerConfig, ForagerOptions, OnMasked, ProgramOptions};
+use crate::executor::arguments::ShellWorkerCall;
 use crate::executor::built_in::BuiltIn;
 use crate::keeper_level::KeeperLevel;
 
@@ -23,7 +25,7 @@ pub(crate) enum Program {
     /// A program that a `[tools.NAME]` table of the configuration defines.
     Configured { command: Vec<String>, options: ProgramOptions },
     /// The shell that executes a node's `run` command.
-    Shell { cwd: Option<PathBuf> },
+    Shell { cwd: Option<PathBuf>, install_dir: Option<PathBuf> },
 }
 
 impl Program {
@@ -35,10 +37,21 @@ impl Program {
         }
     }
 
+    /// Whether an attempt with these arguments runs in a worker.
+    pub(crate) fn is_persistent(&self, args: &str) -> bool {
+        match self {
+            Self::Configured { options, .. } => options.persistent,
+            Self::Shell { .. } => ShellWorkerCall::matches(args),
+        }
+    }
+
     /// Whether a keeper with this protocol level can run the program. `argv`, `env` and `allow_files` work at any
     /// level, because the forager handles them.
     fn is_supported_by(&self, keeper: KeeperLevel) -> bool {
         let Self::Configured { options, .. } = self else { return keeper.supports_options(OnMasked::Warn) };
+        if options.persistent {
+            return keeper.supports_workers();
+        }
         let mut rest = options.clone();
         rest.argv.clear();
         rest.env.clear();
@@ -53,15 +66,21 @@ pub(crate) struct Tools(BTreeMap<Name, Tool>);
 
 impl Tools {
     /// Builds the tools of a validated configuration, omitting those that need a higher keeper level.
-    pub(crate) fn of(config: &ForagerConfig, options: &ForagerOptions, keeper: KeeperLevel) -> Self {
+    pub(crate) fn of(
+        config: &ForagerConfig,
+        options: &ForagerOptions,
+        install_dir: Option<PathBuf>,
+        keeper: KeeperLevel,
+    ) -> Self {
         let built_in = BUILT_IN.iter().filter(|_| config.builtin_tools);
         let built_in = built_in.filter_map(|name| Some((Name::new(name).ok()?, Tool::BuiltIn(BuiltIn::named(name)?))));
         let configured = config.tools.iter().map(|(name, program)| {
             let options = options.programs.get(name).cloned().unwrap_or_default();
             (name.clone(), Program::Configured { command: program.command.clone(), options })
         });
-        let shell =
-            options.allow_shell.then(|| (Manifest::shell().name, Program::Shell { cwd: options.shell_cwd.clone() }));
+        let shell = options
+            .allow_shell
+            .then(|| (Manifest::shell().name, Program::Shell { cwd: options.shell_cwd.clone(), install_dir }));
         let programs = configured.chain(shell).filter_map(|(name, program)| {
             if !program.is_supported_by(keeper) {
                 tracing::warn!(tool = %name, "the keeper is too old for this tool; restart the forager while idle to offer it");
@@ -74,6 +93,16 @@ impl Tools {
 
     pub(crate) fn find(&self, name: &Name) -> Option<&Tool> {
         self.0.get(name)
+    }
+
+    pub(crate) fn is_persistent(&self, work: &Work) -> bool {
+        matches!(self.find(&work.tool), Some(Tool::Program(program)) if program.is_persistent(work.args.as_str()))
+    }
+
+    /// The tool's name or the node's script, if the attempt runs in a worker.
+    pub(crate) fn worker_name(&self, work: &Work) -> Option<String> {
+        let script = || ShellWorkerCall::parse(work.args.as_str()).ok().filter(|_| work.tool.as_str() == SHELL_TOOL);
+        self.is_persistent(work).then(|| script().map_or_else(|| work.tool.to_string(), |call| call.worker))
     }
 
     /// The names of all tools, sorted.

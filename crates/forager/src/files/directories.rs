@@ -79,6 +79,13 @@ impl Directories {
         }
     }
 
+    /// Starts removing other files.
+    pub(super) fn remove(&self, paths: Vec<PathBuf>) {
+        for path in paths {
+            queue_removal(&self.removals, path);
+        }
+    }
+
     pub(super) async fn flush(&self) {
         let (done, is_done) = oneshot::channel();
         if self.removals.try_send(Removal::Flush(done)).is_ok() {

@@ -9,6 +9,7 @@ use antfarm_model::{Name, PERMANENT_FAILURE};
 use antfarm_protocol::{AttemptRef, FailureKind, InputSource, InputsRead, Outcome, TaskFiles};
 use antfarm_store::{DownloadError, Source};
 
+use super::archives::Archive;
 use super::bundles::{self, FetchError};
 use super::directories::{self, Directory};
 use super::store_check::Mismatch;
@@ -28,6 +29,13 @@ pub(crate) enum DownloadFailure {
     WrongStore,
 }
 
+/// Where an attempt's files go.
+pub(super) struct Target {
+    pub(super) directory: Option<Directory>,
+    /// Takes the bundle instead of the directory.
+    pub(super) archive: Option<Arc<Archive>>,
+}
+
 #[derive(Debug, thiserror::Error)]
 enum StagingError {
     #[error("the forager does not see the cluster's store")]
@@ -36,6 +44,8 @@ enum StagingError {
     Fetch(#[from] FetchError),
     #[error("cannot create the private directory {}: {source}", path.display())]
     Directory { path: PathBuf, source: io::Error },
+    #[error("cannot write the graph's files to {}: {source}", path.display())]
+    Archive { path: PathBuf, source: io::Error },
     #[error("cannot unpack the graph's files: {0}")]
     Unpack(#[from] PlaceError),
     #[error("the node's inputs come from more than {MAX_SOURCES} instances")]
@@ -46,12 +56,12 @@ enum StagingError {
     Inputs(#[from] DownloadError),
 }
 
-pub(super) fn start(context: Arc<Context>, files: TaskFiles, graph: Name, directory: Directory) -> Transfer {
+pub(super) fn start(context: Arc<Context>, files: TaskFiles, graph: Name, target: Target) -> Transfer {
     let (transfer, meter, mut cancelled) = Transfer::new();
     context.env.clone().spawn(async move {
         // The removal that the event loop starts may come before a cancelled task's last write.
-        let Some(result) = stage(&context, &files, &directory.path, &meter, &mut cancelled).await else {
-            return directory.discard();
+        let Some(result) = stage(&context, &files, &target, &meter, &mut cancelled).await else {
+            return target.directory.into_iter().for_each(Directory::discard);
         };
         let event = FilesEvent::Downloaded(files.attempt, result.map_err(|error| error.into_failure(&graph)));
         let _ = context.events.send(event).await; // the event loop may have exited
@@ -63,7 +73,7 @@ pub(super) fn start(context: Arc<Context>, files: TaskFiles, graph: Name, direct
 async fn stage(
     context: &Context,
     files: &TaskFiles,
-    path: &Path,
+    target: &Target,
     meter: &Meter,
     cancelled: &mut Cancelled,
 ) -> Option<Result<(), StagingError>> {
@@ -71,11 +81,13 @@ async fn stage(
         Ok(bundle) => bundle,
         Err(error) => return Some(Err(error)),
     };
-    let owned = path.to_owned();
-    let unpacked = context.env.blocking(move || unpack(bundle.as_deref(), &owned)).await;
+    let path = target.directory.as_ref().map(|directory| &directory.path);
+    let (owned, archive) = (path.cloned(), target.archive.clone());
+    let unpacked = context.env.blocking(move || unpack(bundle.as_deref(), archive.as_deref(), owned.as_deref())).await;
     let inputs = async {
         unpacked?;
-        if files.has_inputs { place_inputs(context, files.attempt, path, meter).await } else { Ok(()) }
+        let Some(path) = path.filter(|_| files.has_inputs) else { return Ok(()) };
+        place_inputs(context, files.attempt, path, meter).await
     };
     unless_cancelled(cancelled, inputs).await
 }
@@ -89,7 +101,13 @@ async fn find_bundle(context: &Context, files: &TaskFiles, meter: &Meter) -> Res
     Ok(Some(bundles::find(context, digest, meter).await?))
 }
 
-fn unpack(bundle: Option<&Bundle>, path: &Path) -> Result<(), StagingError> {
+fn unpack(mut bundle: Option<&Bundle>, archive: Option<&Archive>, path: Option<&Path>) -> Result<(), StagingError> {
+    if let Some(archive) = archive
+        && let Some(bundle) = bundle.take()
+    {
+        archive.write(bundle).map_err(|source| StagingError::Archive { path: archive.path.clone(), source })?;
+    }
+    let Some(path) = path else { return Ok(()) };
     let unusable = |source| StagingError::Directory { path: path.to_owned(), source };
     directories::create(path).map_err(unusable)?;
     if let Some(bundle) = bundle {
@@ -132,7 +150,7 @@ impl StagingError {
     fn into_failure(self, graph: &Name) -> DownloadFailure {
         let is_permanent = match &self {
             Self::WrongStore => return DownloadFailure::WrongStore,
-            Self::Fetch(_) | Self::Directory { .. } => false,
+            Self::Fetch(_) | Self::Directory { .. } | Self::Archive { .. } => false,
             Self::TooManySources | Self::NoOutputs { .. } => true,
             Self::Unpack(error) => !error.is_transient(),
             Self::Inputs(error) => error.is_permanent(),

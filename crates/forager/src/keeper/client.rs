@@ -2,8 +2,9 @@
 
 mod connection;
 mod guarded;
+mod start_request;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
@@ -17,15 +18,15 @@ use tokio::time::{Interval, MissedTickBehavior, interval};
 
 use crate::attempt::{
     AttemptEvent, AttemptEvents, Exit, ExitReport, ExitRules, Log, LogRequest, Measurement, ResultLimit, Slice, Start,
-    StartOptions, StopCause, interpret_exit,
+    StartOptions, StopCause, WorkerLimits, interpret_exit,
 };
 use crate::cgroup::AttemptGroup;
-use crate::config::OnMasked;
 use crate::keeper::protocol::{InventoryEntry, KeeperEvent, KeeperRequest};
 use crate::keeper::{Deadlines, KeeperError, KeeperKind};
 use crate::process::{Leftover, ProcessMark};
 
 pub(crate) use connection::{Connection, find, start};
+use start_request::start_request;
 
 /// The capacity of the queue of requests to the keeper. Each attempt queues at most one start, two stops and one
 /// `forget`, and at most `MAX_ATTEMPTS` attempts have such requests pending.
@@ -54,6 +55,7 @@ pub(crate) struct Context {
     pub(crate) hides_credentials: bool,
     /// The cgroup that holds the groups of attempts.
     pub(crate) cgroup: Option<PathBuf>,
+    pub(crate) worker_limits: WorkerLimits,
     pub(crate) result_bytes: ResultLimit,
     /// The channel to the event loop.
     pub(crate) events: AttemptEvents,
@@ -199,6 +201,7 @@ enum Input {
 
 impl Client {
     async fn run(mut self) {
+        self.send_worker_limits();
         loop {
             match self.next().await {
                 Input::Command(None) => return,
@@ -249,12 +252,13 @@ impl Client {
         });
     }
 
-    async fn start(&mut self, (start, mut options): (Start, StartOptions), grace: Span) {
+    async fn start(&mut self, (start, options): (Start, StartOptions), grace: Span) {
         let attempt = start.attempt;
         if self.connection.is_none() {
             match connection::start(&self.context).await {
                 Ok(connection) => {
                     (self.connection, self.sent_lease, self.unanswered_pings) = (Some(connection), None, 0);
+                    self.send_worker_limits();
                 }
                 Err(error) => return self.not_started(attempt, error.to_string()).await,
             }
@@ -263,30 +267,9 @@ impl Client {
         let rules = options.rules.clone();
         let program = Program { mark: start.mark, grace, guarded: start.guarded, process: None, rules };
         let Some(connection) = &mut self.connection else { return };
-        let request = if let Some(allocation) = options.allocation.take() {
-            if !connection.inventory.level.supports_resources() {
-                return self.not_started(attempt, "the keeper is too old for `resources`".to_owned()).await;
-            }
-            KeeperRequest::StartAllocated {
-                start,
-                grace_ms: grace.0,
-                on_masked: options.on_masked,
-                options,
-                allocation,
-            }
-        } else if options != StartOptions::default() {
-            let (grace_ms, on_masked) = (grace.0, options.on_masked);
-            if !connection.inventory.level.supports_options(on_masked) {
-                return self.not_started(attempt, "the keeper is too old for this tool".to_owned()).await;
-            }
-            match on_masked {
-                OnMasked::Warn => KeeperRequest::StartWithOptions { start, grace_ms, options },
-                OnMasked::Fail => KeeperRequest::StartWithMasking { start, grace_ms, options, on_masked },
-            }
-        } else if grace > Span(0) && connection.inventory.level.supports_grace() {
-            KeeperRequest::StartWithGrace { start, grace_ms: grace.0 }
-        } else {
-            KeeperRequest::Start(start)
+        let request = match start_request(start, options, grace, connection.inventory.level) {
+            Ok(request) => request,
+            Err(feature) => return self.not_started(attempt, format!("the keeper is too old for {feature}")).await,
         };
         if let Err(error) = connection.channel.send(&request) {
             let reason = format!("cannot send the arguments and environment to the keeper: {error}");
@@ -297,6 +280,12 @@ impl Client {
 
     async fn not_started(&mut self, attempt: AttemptRef, reason: String) {
         self.ended(attempt, &ExitReport::not_started(reason, None), &ExitRules::default()).await;
+    }
+
+    fn send_worker_limits(&mut self) {
+        if self.connection.as_ref().is_some_and(|connection| connection.inventory.level.supports_workers()) {
+            self.send(&KeeperRequest::WorkerLimits(self.context.worker_limits.clone()));
+        }
     }
 
     fn send_lease(&mut self) {
@@ -407,8 +396,12 @@ impl Client {
         let Some(connection) = &self.connection else { return };
         let (lease, now) = (*self.lease.borrow(), self.context.env.boot_time());
         let is_due = |program: &Program| program.guarded && lease.extended(program.grace.to_std()).kill_at <= now;
-        let guarded: BTreeSet<u64> =
-            self.programs.values().filter(|program| is_due(program)).map(|program| program.mark).collect();
+        let guarded: BTreeMap<u64, Span> = self
+            .programs
+            .values()
+            .filter(|program| is_due(program))
+            .map(|program| (program.mark, program.grace))
+            .collect();
         // `guarded` may be empty, because the lease may have been renewed since the timer fired.
         if let Some(keeper) = connection.process().filter(|_| !guarded.is_empty()) {
             guarded::kill(keeper, &guarded).await;

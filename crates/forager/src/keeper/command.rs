@@ -4,11 +4,12 @@ use std::fs::File;
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
 
+use antfarm_model::Span;
 use tokio::process::{Child, Command};
 
 use crate::keeper::KeeperError;
 use crate::keeper::environment::is_withheld;
-use crate::process::{LEASE_PREFIX, ProcessMark, SENTRY_VARIABLE, open_files};
+use crate::process::{GRACE_VARIABLE, LEASE_PREFIX, ProcessMark, SENTRY_VARIABLE, open_files};
 
 /// The running binary, even if its file was replaced, so that a keeper or sentry has the same version as its parent.
 pub(super) const THIS_PROGRAM: &str = "/proc/self/exe";
@@ -55,9 +56,9 @@ impl KeeperCommand {
 pub(super) enum SentryMark {
     /// The sentry runs only the attempt whose processes this number identifies.
     Attempt(u64),
-    /// The sentry runs only guarded attempts that have no disconnect grace, and so end with the lease. The number
-    /// identifies the data directory.
-    Lease(u64),
+    /// The sentry runs only guarded attempts with this disconnect grace, which all end together. Only a worker's sentry
+    /// has a grace above zero. The number identifies the data directory.
+    Lease(u64, Span),
     /// The sentry runs attempts that are not guarded. The number identifies the data directory.
     Unguarded(u64),
 }
@@ -66,12 +67,15 @@ pub(super) enum SentryMark {
 /// find the sentry without the keeper. `dir`, the working directory of the first attempt, is passed only to show an
 /// operator which forager the sentry belongs to.
 pub(super) fn sentry(dir: &Path, mark: SentryMark) -> Command {
-    let mark = match mark {
+    let value = match mark {
         SentryMark::Attempt(mark) | SentryMark::Unguarded(mark) => format!("{mark:016x}"),
-        SentryMark::Lease(mark) => format!("{LEASE_PREFIX}{mark:016x}"),
+        SentryMark::Lease(mark, _) => format!("{LEASE_PREFIX}{mark:016x}"),
     };
     let mut command = Command::new(THIS_PROGRAM);
-    command.arg0(NAME).arg("sentry").arg(dir).env_clear().env(SENTRY_VARIABLE, mark);
+    command.arg0(NAME).arg("sentry").arg(dir).env_clear().env(SENTRY_VARIABLE, value);
+    if let SentryMark::Lease(_, Span(grace_ms @ 1..)) = mark {
+        command.env(GRACE_VARIABLE, format!("{grace_ms:x}"));
+    }
     command.envs(open_files::sentry_variable());
     command
 }

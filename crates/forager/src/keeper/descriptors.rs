@@ -11,16 +11,22 @@ use rustix::net::{
     recvmsg, sendmsg,
 };
 
-/// The number of descriptors per message: the program's standard output and standard error.
-pub(super) const DESCRIPTORS: usize = 2;
+/// The maximum number of descriptors per message.
+const DESCRIPTORS: usize = 3;
+
+/// A program's ends of the pipes for its standard streams.
+pub(super) struct Streams {
+    /// Only a worker has a pipe here.
+    pub(super) stdin: Option<OwnedFd>,
+    pub(super) stdout: OwnedFd,
+    pub(super) stderr: OwnedFd,
+}
 
 /// Sends the start of a frame with descriptors attached, and returns the number of bytes sent. The descriptors are
 /// duplicated, so the caller may close its own.
-pub(super) fn send_with(
-    socket: impl AsFd,
-    frame: &[u8],
-    descriptors: [BorrowedFd<'_>; DESCRIPTORS],
-) -> io::Result<usize> {
+pub(super) fn send_with(socket: impl AsFd, frame: &[u8], streams: &Streams) -> io::Result<usize> {
+    let descriptors: Vec<_> =
+        [&streams.stdout, &streams.stderr].into_iter().chain(&streams.stdin).map(AsFd::as_fd).collect();
     let mut space = [MaybeUninit::uninit(); rustix::cmsg_space!(ScmRights(DESCRIPTORS))];
     let mut ancillary = SendAncillaryBuffer::new(&mut space);
     assert!(ancillary.push(SendAncillaryMessage::ScmRights(&descriptors)), "the buffer is sized for the descriptors");
@@ -42,9 +48,9 @@ impl Control {
     }
 
     /// Takes the descriptors that arrived with the last frame.
-    pub(super) fn descriptors(&mut self) -> Option<[OwnedFd; DESCRIPTORS]> {
-        let received_descriptors: Vec<OwnedFd> = self.received_descriptors.drain(..).collect();
-        received_descriptors.try_into().ok()
+    pub(super) fn descriptors(&mut self) -> Option<Streams> {
+        let mut received = self.received_descriptors.drain(..);
+        Some(Streams { stdout: received.next()?, stderr: received.next()?, stdin: received.next() })
     }
 
     /// Switches between blocking and non-blocking reads.
@@ -85,12 +91,15 @@ mod tests {
     fn descriptors_arrive_with_the_bytes_they_were_sent_with() {
         let (ours, theirs) = UnixStream::pair().expect("a pair of sockets");
         let (mut reads, writes) = io::pipe().expect("a pipe");
-        let sent = send_with(&ours, b"take these", [writes.as_fd(), writes.as_fd()]).expect("there is room");
-        drop(writes);
+        let streams =
+            Streams { stdin: None, stdout: writes.try_clone().expect("a copy").into(), stderr: writes.into() };
+        let sent = send_with(&ours, b"take these", &streams).expect("there is room");
+        drop(streams);
         let mut control = Control::new(theirs);
         let mut bytes = [0; 32];
         assert_eq!(control.read(&mut bytes).expect("data arrived"), sent);
-        for descriptor in control.descriptors().expect("two descriptors arrived") {
+        let Streams { stdout, stderr, .. } = control.descriptors().expect("two descriptors arrived");
+        for descriptor in [stdout, stderr] {
             std::fs::File::from(descriptor).write_all(b"!").expect("it is the pipe");
         }
         let mut written = String::new();

@@ -7,6 +7,7 @@ use std::os::unix::ffi::{OsStrExt, OsStringExt};
 use std::os::unix::fs::{DirBuilderExt, symlink};
 use std::path::{Path, PathBuf};
 
+use crate::config::INSTALL_DIR;
 use crate::files::FILES_DIR;
 use crate::keeper::protocol::Environment;
 use crate::keeper::{KEEPER_DIR, WORK_DIR};
@@ -31,8 +32,8 @@ const HOME_DIR: &str = "home";
 const NO_HOMES: [&str; 4] = ["", "/", "/nonexistent", "/var/lib/antfarm"];
 
 /// The forager's own entries in its data directory, without extensions.
-const OWN_ENTRIES: [&str; 10] =
-    ["cluster", "epoch", "history", "journal", "lock", "logs", FILES_DIR, HOME_DIR, KEEPER_DIR, WORK_DIR];
+const OWN_ENTRIES: [&str; 11] =
+    ["cluster", "epoch", "history", "journal", "lock", "logs", FILES_DIR, HOME_DIR, INSTALL_DIR, KEEPER_DIR, WORK_DIR];
 
 /// The base environment of programs: that of this process, without withheld and `ANTFARM_` variables, and with a `HOME`
 /// that they can write to without harm.

@@ -4,7 +4,7 @@ use std::io;
 use std::path::Path;
 
 use crate::keeper::client::Connection;
-use crate::keeper::{KeeperCommand, KeeperError, SimulatedKeeper, reusable_sentry_mark};
+use crate::keeper::{KeeperCommand, KeeperError, SimulatedKeeper, WORK_DIR, reusable_sentry_mark};
 use crate::process::{Leftover, kill_leftovers, load_average_percent};
 use crate::remove_tree::prepare_work_dir;
 
@@ -20,14 +20,14 @@ pub enum KeeperKind {
 impl KeeperKind {
     /// Kills the processes of attempts that no keeper supervises, and returns their number, which is 0 in a simulation.
     ///
-    /// If the keeper has died, `dead_keeper_dir` is its data directory, and its reusable sentries are killed too.
+    /// If the keeper has died, `dead_keeper_dir` is its data directory, and its sentries and workers are killed too.
     pub(crate) async fn kill_leftovers(
         &self,
         left: &[Leftover],
         dead_keeper_dir: Option<&Path>,
     ) -> Result<usize, KeeperError> {
         match self {
-            Self::Process(_) if left.is_empty() => Ok(0),
+            Self::Process(_) if left.is_empty() && !dead_keeper_dir.is_some_and(may_have_left_workers) => Ok(0),
             Self::Process(_) => {
                 let sentries =
                     dead_keeper_dir.map(reusable_sentry_mark).transpose()?.map(|mark| Leftover { mark, program: None });
@@ -52,6 +52,11 @@ impl KeeperKind {
             Self::Simulated(_) => 0,
         }
     }
+}
+
+/// An idle worker has no attempt in the journal, but it has a working directory, which a keeper removes before it exits.
+fn may_have_left_workers(data: &Path) -> bool {
+    std::fs::read_dir(data.join(WORK_DIR)).is_ok_and(|mut entries| entries.next().is_some())
 }
 
 impl From<KeeperCommand> for KeeperKind {

@@ -9,7 +9,8 @@ use antfarm_protocol::AttemptRef;
 use serde::{Deserialize, Serialize};
 
 use crate::attempt::{
-    Allocation, Exit, ExitReport, ExitRules, Log, Measurement, Slice, Start, StartOptions, StopCause,
+    Allocation, Exit, ExitReport, ExitRules, Log, Measurement, Slice, Start, StartOptions, StopCause, WorkerCall,
+    WorkerLimits,
 };
 use crate::cgroup::AttemptGroup;
 use crate::config::OnMasked;
@@ -74,6 +75,17 @@ pub(crate) enum KeeperRequest {
         options: StartOptions,
         on_masked: OnMasked,
         allocation: Box<Allocation>,
+    },
+    /// Sets the bounds on workers. It precedes any `StartPersistent`. Needs keeper protocol level 5.
+    WorkerLimits(WorkerLimits),
+    /// Runs an attempt in a worker, and carries [`StartOptions::worker`]. Needs keeper protocol level 5.
+    StartPersistent {
+        start: Start,
+        grace_ms: u64,
+        options: StartOptions,
+        on_masked: OnMasked,
+        allocation: Option<Box<Allocation>>,
+        worker: Box<WorkerCall>,
     },
 }
 
@@ -257,6 +269,7 @@ mod tests {
             rules: rules(),
             on_masked: OnMasked::Warn,
             allocation: None,
+            worker: None,
         };
         check(
             &[KeeperRequest::StartWithMasking {

@@ -34,7 +34,7 @@ const CHECK_INTERVAL: Duration = Duration::from_millis(250);
 
 /// The sentry waits this long before it reports a program's start, and skips the report if the program exits first.
 /// Sending and handling the report costs as much as running a short program.
-const START_REPORT_DELAY: Duration = Duration::from_millis(50);
+pub(super) const START_REPORT_DELAY: Duration = Duration::from_millis(50);
 
 /// The longest duration that the timer is set to.
 const MAX_TIMER: Duration = Duration::from_hours(24);

@@ -1,12 +1,16 @@
 //! The keeper server: accepts a forager, tracks its attempts, and exits when idle.
 
 mod attempt;
+mod call;
 mod exit_batch;
 mod idle_sentries;
+mod launcher;
 mod listener;
 mod logs;
 mod orphans;
+mod pool;
 mod simulator;
+mod stop;
 mod supervisor;
 mod work_dirs;
 
@@ -24,24 +28,26 @@ use rustix::process::{getpid, set_child_subreaper, setsid};
 use tokio::sync::mpsc;
 
 use crate::attempt::{ExitReport, ExitRules, Start, StartOptions, StopCause};
-use crate::cgroup::AttemptGroup;
 use crate::keeper::channel::Channel;
-use crate::keeper::command::SentryMark;
 use crate::keeper::protocol::{Environment, KeeperEvent, KeeperRequest, LEVEL_VARIABLE};
 use crate::keeper::simulated::ProgramSimulator;
 use crate::keeper::{Deadlines, KEEPER_DIR, KeeperError, Suspension, WORK_DIR, reusable_sentry_mark};
 use crate::keeper_level::KeeperLevel;
 use crate::process::{PinnedProcess, ProcessMark, open_files};
-use attempt::Attempt;
+use attempt::{Attempt, restore_limits};
+use call::Call;
 use exit_batch::ExitBatch;
-use idle_sentries::IdleSentries;
+use launcher::{Directory, Launcher};
 use listener::Listener;
-use orphans::Sentries;
-use supervisor::{Context, Report, supervise};
+use pool::{Action, Pool, Waiting};
+use supervisor::Report;
 use work_dirs::WorkDirs;
 
 /// The interval between checks for a machine suspension and for the idle timeout.
 const CHECK_INTERVAL: Duration = Duration::from_millis(250);
+
+/// The interval between checks while an attempt waits for a worker.
+const POOL_INTERVAL: Duration = Duration::from_millis(25);
 
 /// A keeper exits after this long without a forager, a running program or an unacknowledged result.
 const IDLE_TIMEOUT: Duration = Duration::from_mins(1);
@@ -86,7 +92,10 @@ async fn run(env: Env, data: PathBuf, exit_with: Option<ProcessMark>) -> Result<
     let listener = Listener::open(&env, &dir)?;
     let server = Server::new(
         env,
-        Backend::Programs { work_dirs: WorkDirs::new(data.join(WORK_DIR)), mark: reusable_sentry_mark(&data)? },
+        Backend::Programs(Directory {
+            work_dirs: WorkDirs::new(data.join(WORK_DIR)),
+            mark: reusable_sentry_mark(&data)?,
+        }),
     );
     tokio::select! {
         () = server.serve(listener) => Ok(()),
@@ -106,9 +115,8 @@ pub(super) async fn run_simulated_keeper(
 
 /// How the keeper runs attempts.
 enum Backend {
-    /// Runs real programs, each in its own working directory. `mark` is the number that identifies reusable sentries in
-    /// their environment.
-    Programs { work_dirs: WorkDirs, mark: u64 },
+    /// Runs real programs and workers.
+    Programs(Directory),
     /// Runs simulated programs, without the operating system.
     Simulated(Arc<dyn ProgramSimulator>),
 }
@@ -119,9 +127,10 @@ struct Server {
     backend: Backend,
     attempts: BTreeMap<AttemptRef, Attempt>,
     lease: Deadlines,
-    environment: Arc<Environment>,
-    sentries: Sentries,
-    idle_sentries: IdleSentries,
+    launcher: Launcher,
+    pool: Pool,
+    /// When the pool was last maintained, on the boot-time clock.
+    maintained_at: Duration,
     exit_batch: ExitBatch,
     reports: mpsc::Sender<(AttemptRef, Report)>,
     reports_in: mpsc::Receiver<(AttemptRef, Report)>,
@@ -147,13 +156,13 @@ impl Server {
         let (reports, reports_in) = mpsc::channel(REPORT_CAPACITY);
         Self {
             suspension: Suspension::since(env.boot_time(), env.monotonic()),
+            launcher: Launcher::new(env.clone(), reports.clone()),
             env,
             backend,
             attempts: BTreeMap::new(),
             lease: Deadlines::PAST,
-            environment: Arc::default(),
-            sentries: Sentries::default(),
-            idle_sentries: IdleSentries::default(),
+            pool: Pool::default(),
+            maintained_at: Duration::ZERO,
             exit_batch: ExitBatch::default(),
             reports,
             reports_in,
@@ -175,16 +184,17 @@ impl Server {
                 Input::Reported(attempt, report) => self.report(attempt, report),
                 Input::Time => {}
             }
+            self.dispatch();
             self.send_exits();
         }
-        if let Backend::Programs { work_dirs, .. } = &self.backend {
-            work_dirs.remove_free();
+        if let Backend::Programs(data) = &self.backend {
+            data.work_dirs.remove_free();
         }
     }
 
     async fn next(&mut self, listener: &mut Listener) -> Input {
-        let timeout =
-            self.exit_batch.due_in(self.env.monotonic()).map_or(CHECK_INTERVAL, |due_in| due_in.min(CHECK_INTERVAL));
+        let interval = if self.pool.has_waiting() { POOL_INTERVAL } else { CHECK_INTERVAL };
+        let timeout = self.exit_batch.due_in(self.env.monotonic()).map_or(interval, |due_in| due_in.min(interval));
         let request = OptionFuture::from(self.forager.as_mut().map(Channel::next));
         tokio::select! {
             Some((forager, environment)) = listener.next() => Input::Attached(forager, environment),
@@ -194,10 +204,17 @@ impl Server {
         }
     }
 
-    /// Whether the keeper should exit.
+    /// Whether the keeper should exit. It retires its workers first.
     fn is_done(&mut self) -> bool {
-        let is_running = self.attempts.values().any(Attempt::is_running);
-        if self.is_shutting_down && !is_running {
+        if !self.is_unneeded() {
+            return false;
+        }
+        self.pool.retire_all();
+        !self.pool.has_workers()
+    }
+
+    fn is_unneeded(&mut self) -> bool {
+        if self.is_shutting_down && !self.attempts.values().any(Attempt::is_running) {
             return true;
         }
         let is_needed = self.forager.is_some() || !self.attempts.is_empty();
@@ -232,11 +249,14 @@ impl Server {
         }
         for (attempt, entry) in self.attempts.iter().filter(|(_, entry)| entry.is_running()) {
             if let Some(allocation) = entry.allocation.clone().filter(|_| level.supports_resources()) {
-                entry.restore_limits();
+                restore_limits(Some(&allocation), entry.mark);
                 send(&mut forager, &KeeperEvent::Allocated { attempt: *attempt, allocation });
             }
         }
-        self.environment = environment.into();
+        self.pool.restore_limits();
+        if self.launcher.set_environment(environment) || !level.supports_workers() {
+            self.pool.retire_all();
+        }
         let inventory =
             self.attempts.iter().map(|(attempt, entry)| KeeperEvent::Holding(entry.inventory_entry(*attempt)));
         let ended = self.attempts.iter().flat_map(|(attempt, entry)| entry.exit_events(*attempt, level));
@@ -259,16 +279,19 @@ impl Server {
             KeeperRequest::StartWithMasking { start, grace_ms, options, on_masked } => {
                 self.start(start, StartOptions { on_masked, ..options }, Span(grace_ms));
             }
-            KeeperRequest::StartAllocated { mut start, grace_ms, options, on_masked, allocation } => {
-                let is_inherited =
-                    |name: &str| self.environment.iter().any(|(set, _)| set.as_bytes() == name.as_bytes());
-                allocation.export(&mut start.environment, is_inherited);
+            KeeperRequest::WorkerLimits(limits) => self.pool.set_limits(limits),
+            KeeperRequest::StartPersistent { start, grace_ms, options, on_masked, allocation, worker } => {
+                let options = StartOptions { on_masked, allocation, worker: Some(worker), ..options };
+                self.start(start, options, Span(grace_ms));
+            }
+            KeeperRequest::StartAllocated { start, grace_ms, options, on_masked, allocation } => {
                 self.start(start, StartOptions { on_masked, allocation: Some(allocation), ..options }, Span(grace_ms));
             }
             KeeperRequest::Stop { attempt, grace_ms, cause } => {
                 let deadlines = Deadlines::within(Duration::from_millis(grace_ms), self.env.boot_time());
-                if let Some(entry) = self.attempts.get_mut(&attempt) {
-                    entry.stop(deadlines, cause);
+                if let Some(entry) = self.attempts.get(&attempt) {
+                    entry.stopper.stop(deadlines, cause);
+                    self.pool.stop(attempt, deadlines, cause);
                 }
             }
             KeeperRequest::Forget { attempts } => {
@@ -296,7 +319,8 @@ impl Server {
 
     fn set_lease(&mut self, lease: Deadlines) {
         self.lease = lease;
-        self.attempts.values_mut().filter(|entry| entry.guarded).for_each(|entry| entry.set_lease(lease));
+        self.attempts.values().for_each(|entry| entry.stopper.set_lease(lease));
+        self.pool.set_lease(lease, self.env.boot_time());
     }
 
     fn start(&mut self, start: Start, options: StartOptions, grace: Span) {
@@ -314,58 +338,81 @@ impl Server {
             let reason = "the lease expired before the program started".to_owned();
             return self.report(attempt, Report::Ended(ExitReport::not_started(reason, Some(StopCause::Interrupted))));
         }
-        self.run(start, options, &self.attempts[&attempt]);
+        self.run(start, options);
     }
 
-    fn run(&self, start: Start, options: StartOptions, entry: &Attempt) {
-        let (env, reports, deadlines) = (self.env.clone(), self.reports.clone(), entry.watch_deadlines());
-        match &self.backend {
-            Backend::Programs { work_dirs, mark } => {
-                let mark = match start.guarded {
-                    false => SentryMark::Unguarded(*mark),
-                    true if entry.grace == Span(0) && self.level.shares_guarded_sentries() => SentryMark::Lease(*mark),
-                    true => SentryMark::Attempt(start.mark),
-                };
-                let context = Context {
-                    env,
-                    work_dirs: work_dirs.clone(),
-                    environment: Arc::clone(&self.environment),
-                    sentries: self.sentries.clone(),
-                    idle_sentries: self.idle_sentries.clone(),
-                    mark,
-                    reports,
-                    log: entry.log.clone(),
-                    deadlines,
-                    group: options.allocation.as_ref().and_then(|allocation| AttemptGroup::of(allocation, start.mark)),
-                    options,
-                };
-                if let Some(work) = self.idle_sentries.offer((start, context)) {
-                    self.env.spawn(supervise(work));
+    fn run(&mut self, mut start: Start, mut options: StartOptions) {
+        let (entry, worker) = (&self.attempts[&start.attempt], options.worker.take());
+        let Backend::Simulated(simulator) = &self.backend else {
+            let waiting = match worker {
+                Some(worker) => Waiting::Call(Arc::new(Call::new(start, options, *worker, entry))),
+                None => Waiting::Program(Box::new((start, options))),
+            };
+            return self.pool.add(waiting, self.env.boot_time());
+        };
+        // A simulation runs a persistent attempt as a program of its own.
+        if let Some(worker) = worker {
+            let dir = worker.dir.map(|dir| ("PWD".to_owned(), dir.display().to_string()));
+            start.environment.extend(worker.variables.into_iter().chain(dir));
+        }
+        self.launcher.export_allocation(&mut start, &options);
+        let limit = options.allocation.and_then(|allocation| allocation.memory_limit());
+        let (env, reports, deadlines) = (self.env.clone(), self.reports.clone(), entry.stopper.watch());
+        self.env.spawn(simulator::supervise(start, limit, Arc::clone(simulator), env, reports, deadlines));
+    }
+
+    /// Starts the waiting attempts that can start, and maintains the pool if that is due.
+    fn dispatch(&mut self) {
+        let now = self.env.boot_time();
+        for action in self.pool.dispatch(&self.attempts, self.lease, now) {
+            let Backend::Programs(data) = &self.backend else { return };
+            match action {
+                Action::StartProgram(program) => {
+                    let entry = &self.attempts[&program.0.attempt];
+                    self.launcher.program(data, *program, entry, self.level);
                 }
+                Action::StartWorker { first, inbox, stopper } => self.launcher.worker(data, first, inbox, stopper),
+                Action::End(attempt, ended) => self.ended(attempt, ended),
             }
-            Backend::Simulated(simulator) => {
-                let limit = options.allocation.and_then(|allocation| allocation.memory_limit());
-                self.env.spawn(simulator::supervise(start, limit, Arc::clone(simulator), env, reports, deadlines));
+        }
+        if now >= self.maintained_at + POOL_INTERVAL {
+            self.maintained_at = now;
+            for (attempt, program) in self.pool.maintain(now) {
+                self.started(attempt, program);
             }
         }
     }
 
     fn report(&mut self, attempt: AttemptRef, report: Report) {
-        let Some(entry) = self.attempts.get_mut(&attempt) else { return };
         match report {
             Report::Started(program) => {
-                entry.program = Some(program);
-                self.send(&KeeperEvent::Started { attempt, program });
+                if !self.pool.started(attempt, program) {
+                    self.started(attempt, program);
+                }
             }
-            Report::Ended(ended) => {
-                let was_stopped = entry.is_stop_requested() || ended.stopped.is_some();
-                entry.ended = Some(ended);
-                let now = self.env.monotonic();
-                let took = now.saturating_sub(entry.received_at);
-                let is_urgent = was_stopped || !self.attempts.values().any(Attempt::is_running);
-                self.exit_batch.add(attempt, if is_urgent { Duration::ZERO } else { took }, now);
+            Report::Ended(ended) => self.ended(attempt, ended),
+            Report::Worker(event) => {
+                if let Some((attempt, ended)) = self.pool.handle(attempt, event, self.env.boot_time()) {
+                    self.ended(attempt, ended);
+                }
             }
         }
+    }
+
+    fn started(&mut self, attempt: AttemptRef, program: ProcessMark) {
+        let Some(entry) = self.attempts.get_mut(&attempt) else { return };
+        entry.program = Some(program);
+        self.send(&KeeperEvent::Started { attempt, program });
+    }
+
+    fn ended(&mut self, attempt: AttemptRef, ended: ExitReport) {
+        let Some(entry) = self.attempts.get_mut(&attempt) else { return };
+        let was_stopped = entry.stopper.schedule().is_stop_requested() || ended.stopped.is_some();
+        entry.ended = Some(ended);
+        let now = self.env.monotonic();
+        let took = now.saturating_sub(entry.received_at);
+        let is_urgent = was_stopped || !self.attempts.values().any(Attempt::is_running);
+        self.exit_batch.add(attempt, if is_urgent { Duration::ZERO } else { took }, now);
     }
 
     /// Sends the batched exit reports if they are due.

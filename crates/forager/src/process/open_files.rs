@@ -19,6 +19,9 @@ const VARIABLE: &str = "ANTFARM_OPEN_FILES";
 /// for its sentry and for an idle sentry.
 const PER_SLOT: u64 = 8;
 
+/// The further descriptors of a slot's idle worker: three pipes, plus a socket and a pidfd for its sentry.
+const PER_WORKER: u64 = 5;
+
 /// The descriptors reserved for the keeper's own files, and for finding and killing processes.
 const RESERVED: u64 = 64;
 
@@ -48,17 +51,18 @@ pub(crate) fn restore() {
 /// Lowers the slot count to fit the open-file limits of both the running keeper and any keeper that replaces it.
 ///
 /// The running keeper may have been started by an earlier forager, with another limit.
-pub(crate) fn fit_slots(config: &mut ForagerConfig, keeper: u32) {
+pub(crate) fn fit_slots(config: &mut ForagerConfig, may_have_workers: bool, keeper: u32) {
+    let per_slot = PER_SLOT + if may_have_workers { PER_WORKER } else { 0 };
     let own = getrlimit(Resource::Nofile);
     let running = soft_limit_of(keeper).ok().or(own.current);
     let limit = running.into_iter().chain(own.maximum).min().unwrap_or(u64::MAX);
-    let slots = u32::try_from(limit.saturating_sub(RESERVED) / PER_SLOT).unwrap_or(u32::MAX).max(1);
+    let slots = u32::try_from(limit.saturating_sub(RESERVED) / per_slot).unwrap_or(u32::MAX).max(1);
     if slots < config.slots {
         tracing::warn!(
             "offering {slots} of {} slots because the keeper's open-file limit is {limit}; raise the hard limit to {} \
              (ulimit -Hn, LimitNOFILE), then stop and start the forager",
             config.slots,
-            RESERVED + PER_SLOT * u64::from(config.slots)
+            RESERVED + per_slot * u64::from(config.slots)
         );
         config.slots = slots;
         config.class_slots.values_mut().for_each(|class| *class = slots.min(*class));

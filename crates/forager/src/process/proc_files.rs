@@ -5,7 +5,7 @@ use std::io;
 
 use rustix::io::Errno;
 
-use crate::process::{LEASE_PREFIX, MARK_VARIABLE, SENTRY_VARIABLE};
+use crate::process::{GRACE_VARIABLE, LEASE_PREFIX, MARK_VARIABLE, SENTRY_VARIABLE};
 
 /// The kernel's boot id, which changes at each reboot.
 pub(crate) fn boot_id() -> io::Result<String> {
@@ -30,6 +30,11 @@ pub(crate) fn lease_sentry_mark(id: u32) -> io::Result<Option<u64>> {
     Ok(mark_after(&environment(id)?, &format!("{SENTRY_VARIABLE}={LEASE_PREFIX}")))
 }
 
+/// How long the programs of such a sentry may outlive the lease.
+pub(crate) fn sentry_grace_ms(id: u32) -> io::Result<u64> {
+    Ok(variable(&environment(id)?, GRACE_VARIABLE).unwrap_or(0))
+}
+
 /// The number in a process's environment that identifies the attempt it belongs to.
 pub(super) fn attempt_mark(id: u32) -> io::Result<Option<u64>> {
     Ok(variable(&environment(id)?, MARK_VARIABLE))
@@ -52,6 +57,15 @@ pub(super) fn status(id: u32) -> io::Result<Option<ProcessStatus>> {
         stat => stat?,
     };
     stat.map(|stat| parse(&stat).ok_or_else(|| malformed(&path))).transpose()
+}
+
+/// The CPU time of a process and of the children that it has reaped: fields 14 to 17 of `/proc/ID/stat`.
+pub(super) fn cpu_ms(id: u32) -> Option<u64> {
+    /// Linux reports times in hundredths of a second.
+    const TICK_MS: u64 = 10;
+    let stat = String::from_utf8_lossy(&fs::read(format!("/proc/{id}/stat")).ok()?).into_owned();
+    let times = stat.rsplit_once(')')?.1.split_ascii_whitespace().skip(14 - 3).take(4);
+    times.map(|ticks| ticks.parse::<u64>().ok()?.checked_mul(TICK_MS)).sum()
 }
 
 /// Whether the kernel was built with `CONFIG_PROC_CHILDREN`.

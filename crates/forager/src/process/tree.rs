@@ -13,12 +13,17 @@ use crate::process::{PinnedProcess, sum_all};
 /// found only once it is a child of `root`, which a subreaper ensures. `root` must be this process, a child that nobody
 /// reaps meanwhile, or a process for which the caller has a [`PinnedProcess`].
 pub(crate) fn kill_descendants(root: u32) -> io::Result<usize> {
+    kill_descendants_except(root, &[])
+}
+
+/// Like [`kill_descendants`], but leaves the `spared` processes running, though not their descendants.
+pub(super) fn kill_descendants_except(root: u32, spared: &[u32]) -> io::Result<usize> {
     let (parents, complete) = scan(root);
     let may_descend = |id: &&u32| {
         let ancestors = std::iter::successors(parents.get(id), |id| parents.get(id)).take(parents.len());
         ancestors.into_iter().any(|ancestor| *ancestor == root)
     };
-    let running = sum_all(parents.keys().filter(may_descend).map(|id| {
+    let running = sum_all(parents.keys().filter(|id| !spared.contains(id)).filter(may_descend).map(|id| {
         let Some(pinned) = PinnedProcess::open(*id)? else { return Ok(0) };
         if descends(&pinned, root)? {
             pinned.kill();

@@ -10,7 +10,7 @@ use antfarm_protocol::{Assign, AttemptRef, JsonText, Work};
 use antfarm_storage::{Disk, SystemDisk};
 use tokio::sync::{Mutex, mpsc};
 
-use crate::attempt::{AttemptEvent, End, ResultLimit, Stop, StopCause};
+use crate::attempt::{AttemptEvent, End, ResultLimit, Stop, StopCause, WorkerLimits};
 use crate::executor::{Context, Job, Tool};
 use crate::keeper::{self, Deadlines, KeeperClient, KeeperCommand};
 use crate::process::ProcessMark;
@@ -80,6 +80,7 @@ impl Harness {
             data: data.clone(),
             hides_credentials: false,
             cgroup: None,
+            worker_limits: WorkerLimits::default(),
             result_bytes: ResultLimit::new(1_000),
             events: events.clone(),
         };
@@ -96,6 +97,7 @@ impl Harness {
             grace: antfarm_model::Span(0),
             key: None,
             directory: None,
+            bundle: None,
             allocation: None,
             mark: self.runner.context.env.random(),
         };

@@ -1,10 +1,11 @@
 //! Decides whether the forager takes an attempt that the leader has assigned.
 
-use antfarm_model::EffectClass;
+use antfarm_model::{EffectClass, Resource, Resources};
 use antfarm_protocol::{Assign, RejectReason, TaskResources};
 use antfarm_storage::StorageError;
 
 use super::Attempts;
+use super::allocations::GpuWorker;
 use super::prefetch::Prefetcher;
 use crate::event_loop::cluster::Cluster;
 use crate::event_loop::table::AttemptState;
@@ -49,7 +50,7 @@ impl Attempts {
             return self.close(Report::rejected(assign.attempt, reason), EffectClass::Pure, cluster);
         }
         if let Some(request) = self.requests.take(&assign.attempt)
-            && !self.allocations.allocate(assign.attempt, request)
+            && !self.allocate(&assign, request)
         {
             return self.close(Report::rejected(assign.attempt, RejectReason::NoSlot), EffectClass::Pure, cluster);
         }
@@ -68,6 +69,15 @@ impl Attempts {
         }
         self.table.enqueue(assign, self.now);
         Ok(())
+    }
+
+    /// Returns false if too little is free.
+    fn allocate(&mut self, assign: &Assign, request: Resources) -> bool {
+        let name = (request.amount(&Resource::Gpus) > 0).then(|| self.tools.worker_name(&assign.work)).flatten();
+        let bundle = self.task_files.find(&assign.attempt).and_then(|files| files.bundle);
+        let is_guarded = assign.work.effects == EffectClass::Guarded;
+        let worker = name.map(|name| GpuWorker { name, bundle, is_guarded, request: request.clone() });
+        self.allocations.allocate(assign.attempt, request, worker.as_ref())
     }
 
     fn reject_reason(&self, assign: &Assign, draining: bool) -> Option<RejectReason> {

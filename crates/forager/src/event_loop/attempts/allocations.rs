@@ -5,7 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
-use antfarm_model::{Enforcement, Resource, Resources};
+use antfarm_model::{ContentDigest, Enforcement, Resource, Resources};
 use antfarm_planted::{Bug, planted};
 use antfarm_protocol::AttemptRef;
 
@@ -15,12 +15,22 @@ use crate::config::ForagerOptions;
 /// An attempt holds its allocation from its admission until none of its processes remains.
 pub(crate) struct Allocations {
     capacity: Resources,
-    gpus: Vec<String>,
+    /// Each GPU, with the worker that may still hold it.
+    gpus: Vec<(String, Option<GpuWorker>)>,
     is_enforced: bool,
     cgroup: Option<PathBuf>,
     held: BTreeMap<AttemptRef, Allocation>,
     /// The sum of `held`. It can exceed a capacity that was lowered while programs ran.
     total: Resources,
+}
+
+/// Describes a worker well enough to give its GPUs to an attempt that can use it. The keeper decides whether it can.
+#[derive(Clone, PartialEq, Eq)]
+pub(super) struct GpuWorker {
+    pub(super) name: String,
+    pub(super) bundle: Option<ContentDigest>,
+    pub(super) is_guarded: bool,
+    pub(super) request: Resources,
 }
 
 impl Allocations {
@@ -37,7 +47,7 @@ impl Allocations {
         }
         Self {
             capacity: options.resources.amounts().clone(),
-            gpus: options.resources.gpu_ids(),
+            gpus: options.resources.gpu_ids().into_iter().map(|id| (id, None)).collect(),
             is_enforced: options.enforcement_in_force() != Enforcement::None,
             cgroup: options.cgroup.clone(),
             held,
@@ -46,7 +56,7 @@ impl Allocations {
     }
 
     /// Allocates a request. Returns false if too little is free.
-    pub(super) fn allocate(&mut self, attempt: AttemptRef, request: Resources) -> bool {
+    pub(super) fn allocate(&mut self, attempt: AttemptRef, request: Resources, worker: Option<&GpuWorker>) -> bool {
         if self.held.contains_key(&attempt) || !request.fits(&self.capacity.minus(&self.total)) {
             return false;
         }
@@ -54,7 +64,7 @@ impl Allocations {
         let allocation = Allocation {
             millicpus: request.millicpus,
             memory_bytes: request.memory_bytes,
-            gpus: self.free_gpus(request.amount(&Resource::Gpus)),
+            gpus: self.choose_gpus(request.amount(&Resource::Gpus), worker),
             named: request.named.into_iter().collect(),
             is_enforced: self.is_enforced,
             cgroup: self.cgroup.clone(),
@@ -63,12 +73,22 @@ impl Allocations {
         true
     }
 
-    fn free_gpus(&self, count: u64) -> Vec<String> {
+    /// Prefers the GPUs of the attempt's own worker, and then those without a worker.
+    fn choose_gpus(&mut self, count: u64, worker: Option<&GpuWorker>) -> Vec<String> {
         if count == 0 {
             return Vec::new();
         }
         let taken: BTreeSet<_> = self.held.values().flat_map(|allocation| &allocation.gpus).collect();
-        self.gpus.iter().filter(|id| !taken.contains(id)).zip(0..count).map(|(id, _)| id.clone()).collect()
+        let mut free: Vec<_> = self.gpus.iter_mut().enumerate().filter(|(_, (id, _))| !taken.contains(id)).collect();
+        free.sort_by_key(|(_, (_, last))| (last.as_ref() != worker, last.is_some()));
+        free.truncate(usize::try_from(count).unwrap_or(usize::MAX));
+        free.sort_by_key(|(position, _)| *position);
+        let mut chosen = Vec::new();
+        for (_, (id, last)) in free {
+            *last = worker.cloned();
+            chosen.push(id.clone());
+        }
+        chosen
     }
 
     pub(super) fn find(&self, attempt: &AttemptRef) -> Option<&Allocation> {

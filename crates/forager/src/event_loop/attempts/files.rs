@@ -18,6 +18,10 @@ impl Attempts {
         &self.files
     }
 
+    pub(in crate::event_loop) async fn close_files(&mut self) {
+        self.files.close().await;
+    }
+
     /// Handles `task.files`, which precedes each assignment of the attempt, including a repeated one.
     pub(in crate::event_loop) fn add_files(&mut self, files: TaskFiles) {
         if matches!(self.table.state_of(&files.attempt), AttemptState::New) {
@@ -51,7 +55,10 @@ impl Attempts {
     pub(super) fn take_slot(&mut self, assign: Assign) -> Result<(), StorageError> {
         let Some(files) = self.task_files.take(&assign.attempt) else { return self.start(assign, None, self.now) };
         let outputs = WantedOutputs::of(&files).map(Box::new);
-        let download = Some(self.files.download(files, assign.work.graph_id.clone()));
+        let download = self.files.download(files, &assign.work.graph_id, self.tools.is_persistent(&assign.work));
+        if download.is_none() {
+            return self.start(assign, outputs, self.now);
+        }
         self.table.add_staged(Staged { assign, since: self.now, outputs, download });
         Ok(())
     }

@@ -1,10 +1,14 @@
 //! Kills guarded programs from the forager when the lease has expired, in case both the keeper and the sentry are
 //! paused.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 use std::io;
 
-use crate::process::{PinnedProcess, Search, children, kill_descendants, lease_sentry_mark, sentry_mark, sum_all};
+use antfarm_model::Span;
+
+use crate::process::{
+    PinnedProcess, Search, children, kill_descendants, lease_sentry_mark, sentry_grace_ms, sentry_mark, sum_all,
+};
 
 /// The maximum number of kill rounds. Processes that are stuck in the kernel are then left to the keeper.
 const MAX_ROUNDS: u32 = 40;
@@ -13,7 +17,8 @@ const MAX_ROUNDS: u32 = 40;
 ///
 /// Three sets of processes are killed: those of the attempts whose identifying numbers are in `marks`, those under
 /// sentries that guarded attempts reuse, and any of the keeper's descendants that have no sentry.
-pub(super) async fn kill(keeper: &PinnedProcess, marks: &BTreeSet<u64>) {
+/// `marks` also has each attempt's disconnect grace, and a worker with a longer grace than all of them is spared.
+pub(super) async fn kill(keeper: &PinnedProcess, marks: &BTreeMap<u64, Span>) {
     let mut search = Search::new();
     let mut rounds = 0;
     while rounds < MAX_ROUNDS {
@@ -29,15 +34,18 @@ pub(super) async fn kill(keeper: &PinnedProcess, marks: &BTreeSet<u64>) {
 
 /// Does the work of `kill` for one child of the keeper and its descendants. Returns how many of the killed processes
 /// were running.
-fn kill_child(child: u32, keeper: &PinnedProcess, marks: &BTreeSet<u64>) -> io::Result<usize> {
+fn kill_child(child: u32, keeper: &PinnedProcess, marks: &BTreeMap<u64, Span>) -> io::Result<usize> {
     let Some(pinned) = PinnedProcess::open(child)? else { return Ok(0) };
     if !pinned.is_child_of(keeper)? {
         return Ok(0);
     }
     match sentry_mark(child)? {
-        Some(mark) if !marks.contains(&mark) => Ok(0),
+        Some(mark) if !marks.contains_key(&mark) => Ok(0),
         Some(_) => kill_descendants(child),
-        None if lease_sentry_mark(child)?.is_some() => kill_descendants(child),
+        None if lease_sentry_mark(child)?.is_some() => {
+            let grace = Span(sentry_grace_ms(child)?);
+            if marks.values().any(|over| *over >= grace) { kill_descendants(child) } else { Ok(0) }
+        }
         None => {
             pinned.kill();
             // Descendants that this misses become the keeper's children, and are killed in the next round.

@@ -3,7 +3,6 @@
 use std::ffi::{CString, OsString};
 use std::fs::File;
 use std::io;
-use std::os::fd::OwnedFd;
 use std::os::unix::ffi::OsStringExt;
 use std::os::unix::fs::FileExt;
 use std::os::unix::process::CommandExt;
@@ -14,7 +13,7 @@ use rustix::fs::{MemfdFlags, memfd_create};
 use rustix::process::Pid;
 
 use crate::cgroup::AttemptGroup;
-use crate::keeper::descriptors::DESCRIPTORS;
+use crate::keeper::descriptors::Streams;
 use crate::keeper::protocol::Environment;
 
 /// A program that is to be started.
@@ -23,8 +22,7 @@ pub(super) struct Program {
     pub(super) environment: Environment,
     pub(super) dir: PathBuf,
     pub(super) input: String,
-    /// The pipes for the program's standard output and standard error.
-    pub(super) pipes: [OwnedFd; DESCRIPTORS],
+    pub(super) pipes: Streams,
     pub(super) group: Option<AttemptGroup>,
 }
 
@@ -32,10 +30,11 @@ impl Program {
     /// Spawns the program as a process group leader, and closes the sentry's pipe ends. The error is for the user.
     pub(super) fn spawn(self) -> Result<Pid, String> {
         let Some((path, arguments)) = self.command.split_first() else { return Err("the command is empty".into()) };
-        let input = memory_file(&self.input).map_err(|error| format!("cannot prepare the program's input: {error}"))?;
+        let Streams { stdin, stdout, stderr } = self.pipes;
+        let input = stdin.map_or_else(|| memory_file(&self.input), |pipe| Ok(pipe.into()));
+        let input = input.map_err(|error| format!("cannot prepare the program's input: {error}"))?;
         let text = |text: CString| OsString::from_vec(text.into_bytes());
         let environment = self.environment.into_iter().map(|(name, value)| (text(name), text(value)));
-        let [stdout, stderr] = self.pipes;
         let mut program = Command::new(path);
         program.args(arguments).current_dir(&self.dir).process_group(0).env_clear().envs(environment);
         program.stdin(input).stdout(stdout).stderr(stderr);

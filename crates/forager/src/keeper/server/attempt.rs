@@ -7,14 +7,15 @@ use antfarm_protocol::AttemptRef;
 use tokio::sync::watch;
 
 use super::logs::Checkpoint;
-use crate::attempt::{Allocation, ExitReport, ExitRules, Log, Start, StartOptions, StopCause};
+use super::stop::Stopper;
+use crate::attempt::{Allocation, ExitReport, ExitRules, Log, Start, StartOptions};
 use crate::cgroup::AttemptGroup;
 use crate::keeper::Deadlines;
 use crate::keeper::protocol::InventoryEntry;
 use crate::process::ProcessMark;
 
 pub(super) struct Attempt {
-    mark: u64,
+    pub(super) mark: u64,
     pub(super) guarded: bool,
     /// The disconnect grace: how long the attempt may outlive the lease.
     pub(super) grace: Span,
@@ -29,34 +30,7 @@ pub(super) struct Attempt {
     pub(super) log: watch::Sender<Log>,
     pub(super) checkpoint: Checkpoint,
     pub(super) ended: Option<ExitReport>,
-    schedule: watch::Sender<StopSchedule>,
-}
-
-/// The deadlines of an attempt.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct StopSchedule {
-    /// The deadlines that the lease imposes. They never expire unless the attempt is guarded.
-    lease: Deadlines,
-    /// The deadlines from stop requests.
-    stop: Deadlines,
-    /// The cause of the first stop request.
-    cause: Option<StopCause>,
-}
-
-impl StopSchedule {
-    pub(super) fn deadlines(self) -> Deadlines {
-        self.lease.earliest(self.stop)
-    }
-
-    /// Whether the attempt may keep running: no stop was requested and no deadline has passed.
-    pub(super) fn allows(self, boot_time: Duration) -> bool {
-        self.cause.is_none() && boot_time < self.deadlines().stop_at
-    }
-
-    /// Why the attempt was stopped. If no stop was requested, the cause is an expired lease.
-    pub(super) fn cause(self) -> StopCause {
-        self.cause.unwrap_or(StopCause::Interrupted)
-    }
+    pub(super) stopper: Stopper,
 }
 
 impl Attempt {
@@ -67,7 +41,6 @@ impl Attempt {
         lease: Deadlines,
         received_at: Duration,
     ) -> Self {
-        let lease = if start.guarded { lease.extended(grace.to_std()) } else { Deadlines::NEVER };
         Self {
             mark: start.mark,
             guarded: start.guarded,
@@ -79,46 +52,17 @@ impl Attempt {
             log: watch::Sender::default(),
             checkpoint: Checkpoint::new(received_at),
             ended: None,
-            schedule: watch::Sender::new(StopSchedule { lease, stop: Deadlines::NEVER, cause: None }),
+            stopper: Stopper::new(start.guarded.then_some(grace), lease),
         }
-    }
-
-    /// Sets the limits of the attempt's cgroup again, which a restart of the forager's unit has removed.
-    pub(super) fn restore_limits(&self) {
-        if let Some(allocation) = &self.allocation
-            && let Some(Err(error)) = AttemptGroup::of(allocation, self.mark).map(|group| group.limit(allocation))
-        {
-            tracing::warn!(%error, "cannot restore the limits of a cgroup; its memory is still watched");
-        }
-    }
-
-    pub(super) fn watch_deadlines(&self) -> watch::Receiver<StopSchedule> {
-        self.schedule.subscribe()
     }
 
     pub(super) fn is_running(&self) -> bool {
         self.ended.is_none()
     }
 
-    /// Whether the forager has requested a stop, and so is waiting for the report.
-    pub(super) fn is_stop_requested(&self) -> bool {
-        self.schedule.borrow().cause.is_some()
-    }
-
     #[cfg(test)]
     pub(super) fn deadlines(&self) -> Deadlines {
-        self.schedule.borrow().deadlines()
-    }
-
-    pub(super) fn set_lease(&mut self, lease: Deadlines) {
-        self.schedule.send_modify(|schedule| schedule.lease = lease.extended(self.grace.to_std()));
-    }
-
-    pub(super) fn stop(&mut self, deadlines: Deadlines, cause: StopCause) {
-        self.schedule.send_modify(|schedule| {
-            schedule.stop = schedule.stop.earliest(deadlines);
-            schedule.cause.get_or_insert(cause);
-        });
+        self.stopper.schedule().deadlines()
     }
 
     pub(super) fn inventory_entry(&self, attempt: AttemptRef) -> InventoryEntry {
@@ -129,5 +73,14 @@ impl Attempt {
             program: self.program,
             has_ended: self.ended.is_some(),
         }
+    }
+}
+
+/// Sets the limits of a program's cgroup again, which a restart of the forager's unit has removed.
+pub(super) fn restore_limits(allocation: Option<&Allocation>, mark: u64) {
+    if let Some(allocation) = allocation
+        && let Some(Err(error)) = AttemptGroup::of(allocation, mark).map(|group| group.limit(allocation))
+    {
+        tracing::warn!(%error, "cannot restore the limits of a cgroup; its memory is still watched");
     }
 }

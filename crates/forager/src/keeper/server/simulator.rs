@@ -6,7 +6,7 @@ use antfarm_env::Env;
 use antfarm_protocol::AttemptRef;
 use tokio::sync::{mpsc, watch};
 
-use super::attempt::StopSchedule;
+use super::stop::StopSchedule;
 use super::supervisor::Report;
 use crate::attempt::{Exit, ExitReport, Measurement, Start};
 use crate::keeper::simulated::{ProgramCall, ProgramEnd, ProgramSimulator};

@@ -4,11 +4,12 @@ mod kill_deadline;
 mod mask;
 mod meter;
 mod pipes;
+mod worker;
 
 use std::convert::Infallible;
 use std::ffi::CString;
 use std::io;
-use std::os::fd::{AsFd, OwnedFd};
+use std::os::fd::OwnedFd;
 use std::path::Path;
 use std::process::Stdio;
 use std::sync::Arc;
@@ -23,20 +24,21 @@ use tokio::net::unix::{ReadHalf, WriteHalf};
 use tokio::process::Child;
 use tokio::sync::{mpsc, oneshot, watch};
 
-use super::attempt::StopSchedule;
 use super::idle_sentries::IdleSentries;
 use super::orphans::Sentries;
+use super::stop::StopSchedule;
 use super::work_dirs::WorkDirs;
 use crate::attempt::{Exit, ExitReport, Log, SIGKILL, Start, StartOptions};
 use crate::cgroup::AttemptGroup;
 use crate::keeper::command::{SentryMark, sentry};
-use crate::keeper::descriptors::{DESCRIPTORS, send_with};
+use crate::keeper::descriptors::{Streams, send_with};
 use crate::keeper::frame::{encode, read};
 use crate::keeper::protocol::{Environment, SentryEvent, SentryRequest};
 use crate::process::ProcessMark;
 use mask::{Secrets, StreamEnd};
 use meter::Meter;
 use pipes::{Captured, Output, Pipes};
+pub(super) use worker::{WorkerEvent, supervise_worker};
 
 /// The limit on captured standard output, whatever the forager requests, so that it fits into a frame.
 const MAX_OUTPUT_BYTES: usize = 4 << 20;
@@ -58,6 +60,8 @@ pub(super) enum Report {
     Started(ProcessMark),
     /// The attempt has ended, and none of its processes remains. This is the last event.
     Ended(ExitReport),
+    /// An event of the worker that was started for the attempt.
+    Worker(WorkerEvent),
 }
 
 /// The context in which an attempt is supervised.
@@ -133,9 +137,7 @@ async fn supervise_one(start: Start, context: Context, sentry: Option<Sentry>) -
 }
 
 async fn run(start: Start, context: &Context, dir: &Path, sentry: Option<Sentry>) -> (ExitReport, Option<Sentry>) {
-    if let (Some(group), Some(allocation)) = (&context.group, &context.options.allocation)
-        && let Err(error) = group.create(allocation)
-    {
+    if let Err(error) = create_group(context) {
         return (ExitReport::not_started(error.to_string(), None), sentry);
     }
     let (pipes, ends) = match Pipes::open(context.options.rules.output == OutputFormat::Log) {
@@ -150,15 +152,13 @@ async fn run(start: Start, context: &Context, dir: &Path, sentry: Option<Sentry>
             return (ExitReport::not_started(format!("cannot start a sentry: {error}"), None), None);
         }
     };
-    let secrets = start.environment.iter().filter(|(name, _)| context.options.secret_variables.contains(name));
-    let secrets = Secrets::new(secrets.map(|(_, value)| value.as_str()));
-    let limit = usize::try_from(start.output_bytes).unwrap_or(MAX_OUTPUT_BYTES).min(MAX_OUTPUT_BYTES);
-    let mut output = Output::new(limit, context.options.rules.output, &secrets);
+    let secrets = secrets_of(&start, context);
+    let mut output = Output::new(start.output_bytes, context.options.rules.output, &secrets);
     let (gone, is_gone) = oneshot::channel();
-    let mut meter = Meter::new(context);
+    let meter = Meter::new(context);
     let watch = async {
         let is_shared = !matches!(context.mark, SentryMark::Attempt(_)) && start.input.len() <= MAX_REUSED_INPUT_BYTES;
-        let last = watch(&mut sentry, ends, start, dir, context, &mut meter).await;
+        let last = watch(&mut sentry, ends, start, dir, context, &meter).await;
         if last.is_none() {
             context.group.iter().for_each(AttemptGroup::kill);
         }
@@ -204,6 +204,15 @@ async fn run(start: Start, context: &Context, dir: &Path, sentry: Option<Sentry>
     (report.measured(meter.finish(usage)), reusable)
 }
 
+fn create_group(Context { group, options, .. }: &Context) -> io::Result<()> {
+    group.as_ref().zip(options.allocation.as_ref()).map_or(Ok(()), |(group, allocation)| group.create(allocation))
+}
+
+fn secrets_of(start: &Start, context: &Context) -> Secrets {
+    let secrets = start.environment.iter().filter(|(name, _)| context.options.secret_variables.contains(name));
+    Secrets::new(secrets.map(|(_, value)| value.as_str()))
+}
+
 /// Starts a sentry.
 fn spawn(context: &Context, dir: &Path) -> io::Result<Sentry> {
     let (ours, theirs) = std::os::unix::net::UnixStream::pair()?;
@@ -222,11 +231,11 @@ fn spawn(context: &Context, dir: &Path) -> io::Result<Sentry> {
 /// does not. Returns `None` if the sentry exits without a report.
 async fn watch(
     sentry: &mut Sentry,
-    pipes: [OwnedFd; DESCRIPTORS],
+    pipes: Streams,
     start: Start,
     dir: &Path,
     context: &Context,
-    meter: &mut Meter<'_>,
+    meter: &Meter<'_>,
 ) -> Option<FinalReport> {
     let (reader, writer) = sentry.control.split();
     tokio::select! {
@@ -255,7 +264,7 @@ async fn receive(mut control: ReadHalf<'_>, attempt: AttemptRef, context: &Conte
 /// Sends the start message, then each change of the deadlines. Never returns; `receive` detects a dead sentry.
 async fn send(
     (mut control, has_partial_request): (WriteHalf<'_>, &mut bool),
-    pipes: [OwnedFd; DESCRIPTORS],
+    pipes: Streams,
     start: Start,
     dir: &Path,
     context: &Context,
@@ -286,10 +295,10 @@ async fn send(
     std::future::pending().await
 }
 
-/// Sends the start message with the write ends of the pipes, and closes the keeper's copies of them.
+/// Sends the start message with the program's ends of the pipes, and closes the keeper's copies of them.
 async fn send_start(
     control: &mut WriteHalf<'_>,
-    pipes: [OwnedFd; DESCRIPTORS],
+    pipes: Streams,
     first: SentryRequest,
     group: Option<&AttemptGroup>,
 ) -> io::Result<()> {
@@ -299,8 +308,7 @@ async fn send_start(
     let frame = encode(&first).map_err(io::Error::other)?;
     drop(first);
     let socket = control.as_ref();
-    let ends = pipes.each_ref().map(AsFd::as_fd);
-    let sent = socket.async_io(Interest::WRITABLE, || send_with(socket, &frame, ends)).await?;
+    let sent = socket.async_io(Interest::WRITABLE, || send_with(socket, &frame, &pipes)).await?;
     drop(pipes);
     control.write_all(&frame[sent..]).await
 }

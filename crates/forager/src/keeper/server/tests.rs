@@ -45,7 +45,7 @@ impl Clocks {
 fn server() -> (Server, Clocks) {
     let clocks = Clocks::default();
     clocks.pass(Duration::from_hours(1));
-    let backend = Backend::Programs { work_dirs: WorkDirs::new("/nowhere".into()), mark: 2 };
+    let backend = Backend::Programs(Directory { work_dirs: WorkDirs::new("/nowhere".into()), mark: 2 });
     (Server::new(Env::new(clocks.clone()), backend), clocks)
 }
 

@@ -141,7 +141,9 @@ async fn programs_get_a_higher_oom_score_and_the_error_for_an_external_sigkill_m
 #[tokio::test]
 async fn a_shell_command_gets_its_arguments_only_as_environment_variables() {
     let dir = Script::new("");
-    let shell = async |args: &str| finish(&dir, Tool::Program(Arc::new(Program::Shell { cwd: None })), args).await;
+    let shell = async |args: &str| {
+        finish(&dir, Tool::Program(Arc::new(Program::Shell { install_dir: None, cwd: None })), args).await
+    };
     let args = r#"{"run": "cat; printf '%s|' \"$A\" \"$B\"", "env": {"A": "$(exit 1); *", "B": [1.0, null]}}"#;
     assert_eq!(shell(args).await, ("null".to_owned(), "$(exit 1); *|[1.0, null]|".to_owned()));
     assert_eq!(shell(r#"{"run": "seq 2", "output": "lines", "env": {}}"#).await.0, r#"["1","2"]"#);

@@ -40,6 +40,12 @@ impl Secrets {
         self.0.is_none()
     }
 
+    /// Masks a whole text, which its writer may have cut.
+    pub(super) fn mask(&self, text: &[u8]) -> Vec<u8> {
+        let mut masker = Masker::new(self);
+        [masker.push(text).into_owned(), masker.finish(StreamEnd::MaybeCut)].concat()
+    }
+
     /// Masks a whole JSON text so that it stays valid. Returns `None` if it is not JSON, or if a secret in it consists
     /// only of JSON's punctuation.
     pub(super) fn mask_json(&self, text: &[u8]) -> Option<Vec<u8>> {
@@ -101,6 +107,17 @@ impl<'a> Masker<'a> {
     pub(super) fn finish(&mut self, end: StreamEnd) -> Vec<u8> {
         self.scan_end(end);
         self.release(self.length)
+    }
+
+    /// Returns the remaining masked output of a stream that continues. If this cuts a secret, its rest is still masked.
+    pub(super) fn flush(&mut self) -> Vec<u8> {
+        if self.pending.is_empty() {
+            return Vec::new();
+        }
+        let scanner = self.scanner.clone();
+        let rest = self.finish(StreamEnd::MaybeCut);
+        self.scanner = scanner;
+        rest
     }
 
     /// Whether the masker has replaced anything.

@@ -3,6 +3,8 @@
 //! This runs beside a cgroup too, whose controllers are off while systemd restarts the forager.
 
 use std::convert::Infallible;
+use std::sync::atomic::Ordering::Relaxed;
+use std::sync::atomic::{AtomicBool, AtomicU64};
 use std::time::Duration;
 
 use antfarm_model::ResourceUsage;
@@ -24,11 +26,12 @@ const UNLIMITED: Pace = Pace { shortest: Duration::from_millis(500), longest: Du
 /// A peak may be too low by this much, so that a tree of small processes needs no exact measurement.
 const MIN_GROWTH_BYTES: u64 = 4 << 20;
 
+/// The counters are atomic, so that a worker's session can use them while `watch` runs.
 pub(super) struct Meter<'a> {
     context: &'a Context,
     limit: Option<u64>,
-    peak_bytes: u64,
-    has_killed: bool,
+    peak_bytes: AtomicU64,
+    has_killed: AtomicBool,
 }
 
 /// The pause between two samples.
@@ -42,11 +45,11 @@ struct Pace {
 impl<'a> Meter<'a> {
     pub(super) fn new(context: &'a Context) -> Self {
         let limit = context.options.allocation.as_deref().and_then(Allocation::memory_limit);
-        Self { context, limit, peak_bytes: 0, has_killed: false }
+        Self { context, limit, peak_bytes: AtomicU64::new(0), has_killed: AtomicBool::new(false) }
     }
 
     /// Watches the descendants of `sentry`, an unreaped child. Drop the future before the sentry is reused.
-    pub(super) async fn watch(&mut self, sentry: u32) -> Infallible {
+    pub(super) async fn watch(&self, sentry: u32) -> Infallible {
         let Pace { shortest, longest, cpu_parts } = if self.limit.is_some() { LIMITED } else { UNLIMITED };
         let mut pause = FIRST_PAUSE;
         while !self.is_over_limit() {
@@ -57,41 +60,56 @@ impl<'a> Meter<'a> {
         let mut backoff = Backoff::new();
         loop {
             // A program that has ended since the sample keeps its outcome.
-            self.has_killed |= !matches!(kill_descendants(sentry), Ok(0));
+            self.has_killed.fetch_or(!matches!(kill_descendants(sentry), Ok(0)), Relaxed);
             self.context.group.iter().for_each(AttemptGroup::kill);
             tokio::time::sleep(backoff.next()).await;
         }
     }
 
-    fn is_over_limit(&self) -> bool {
-        self.limit.is_some_and(|limit| self.peak_bytes > limit)
+    /// Starts a new peak for a worker's next attempt, unless the worker is being killed.
+    pub(super) fn reset_peak(&self) {
+        if !self.is_over_limit() {
+            self.peak_bytes.store(0, Relaxed);
+        }
+    }
+
+    /// Takes a sample that never blocks, and returns the peak.
+    pub(super) fn sample_counters(&self, sentry: u32) -> u64 {
+        self.raise_peak(TreeMemory::below(sentry).at_least())
+    }
+
+    fn raise_peak(&self, bytes: u64) -> u64 {
+        self.peak_bytes.fetch_max(bytes, Relaxed).max(bytes)
+    }
+
+    pub(super) fn is_over_limit(&self) -> bool {
+        self.limit.is_some_and(|limit| self.peak_bytes.load(Relaxed) > limit)
     }
 
     /// Updates the peak, and returns the CPU time that this took.
-    async fn sample(&mut self, sentry: u32) -> Duration {
+    async fn sample(&self, sentry: u32) -> Duration {
         let (tree, cost) = timed(|| TreeMemory::below(sentry));
-        self.peak_bytes = self.peak_bytes.max(tree.at_least());
+        let known = self.raise_peak(tree.at_least());
         // The exact size is expensive, and matters only if it could pass the limit or add a sixteenth to the peak.
-        let known = self.peak_bytes;
         let notable = (known + (known / 16).max(MIN_GROWTH_BYTES)).min(self.limit.unwrap_or(u64::MAX));
         if self.is_over_limit() || tree.at_most() <= notable {
             return cost;
         }
         let (exact, exact_cost) = on_thread(move || timed(|| tree.exactly_if_above(known))).await;
-        self.peak_bytes = exact.unwrap_or(known);
+        self.raise_peak(exact.unwrap_or(0));
         cost + exact_cost
     }
 
     /// Combines the samples with what the sentry and the cgroup have counted. Returns `None` if the program did not
     /// start, or its sentry was lost for another reason than the limit.
-    pub(super) fn finish(self, reaped: Option<ResourceUsage>) -> Option<Measurement> {
+    pub(super) fn finish(&self, reaped: Option<ResourceUsage>) -> Option<Measurement> {
         let group = self.context.group.as_ref().map(AttemptGroup::usage).unwrap_or_default();
-        let out_of_memory = self.has_killed || group.out_of_memory;
+        let out_of_memory = self.has_killed.load(Relaxed) || group.out_of_memory;
         let reaped = reaped.or(out_of_memory.then_some(group))?;
         Some(Measurement {
             cpu_ms: reaped.cpu_ms.max(group.cpu_ms),
             run_ms: reaped.run_ms,
-            peak_memory_bytes: self.peak_bytes.max(reaped.peak_memory_bytes).max(group.peak_memory_bytes),
+            peak_memory_bytes: self.raise_peak(reaped.peak_memory_bytes).max(group.peak_memory_bytes),
             killed_at_bytes: self.limit.filter(|_| out_of_memory),
         })
     }
@@ -105,7 +123,7 @@ fn timed<T>(work: impl FnOnce() -> T) -> (T, Duration) {
 
 /// Runs `work` on a new thread, or on this one if programs have used up the limit on threads. `spawn_blocking` would
 /// panic then.
-async fn on_thread<T: Send + 'static>(work: impl FnOnce() -> T + Clone + Send + 'static) -> T {
+pub(super) async fn on_thread<T: Send + 'static>(work: impl FnOnce() -> T + Clone + Send + 'static) -> T {
     let ((done, result), copy) = (oneshot::channel(), work.clone());
     let _ = std::thread::Builder::new().spawn(move || drop(done.send(copy())));
     result.await.unwrap_or_else(|_| work())

@@ -8,15 +8,16 @@ use tokio::io::AsyncReadExt;
 use tokio::net::unix::pipe::Receiver;
 use tokio::sync::watch;
 
+use super::MAX_OUTPUT_BYTES;
 use super::mask::{Masker, Secrets, StreamEnd};
 use crate::attempt::Log;
-use crate::keeper::descriptors::DESCRIPTORS;
+use crate::keeper::descriptors::Streams;
 
 /// The initial read size, which is enough for most programs.
 const FIRST_CHUNK_BYTES: usize = 1 << 10;
 
 /// The read size once a program has filled the initial buffer.
-const CHUNK_BYTES: usize = 16 << 10;
+pub(super) const CHUNK_BYTES: usize = 16 << 10;
 
 /// How far unmasked JSON output may exceed the output limit, since masking can make it shorter.
 const MAX_MASKED_BYTES: usize = 1 << 20;
@@ -30,13 +31,13 @@ pub(super) struct Pipes {
 impl Pipes {
     /// Opens the pipes, and also returns the program's ends. With `merged`, both streams go to the log through one
     /// pipe, which preserves their order.
-    pub(super) fn open(merged: bool) -> io::Result<(Self, [OwnedFd; DESCRIPTORS])> {
+    pub(super) fn open(merged: bool) -> io::Result<(Self, Streams)> {
         let (stderr, err) = pipe()?;
         if merged {
-            return Ok((Self { stdout: None, stderr }, [err.try_clone()?, err]));
+            return Ok((Self { stdout: None, stderr }, Streams { stdin: None, stdout: err.try_clone()?, stderr: err }));
         }
         let (stdout, out) = pipe()?;
-        Ok((Self { stdout: Some(stdout), stderr }, [out, err]))
+        Ok((Self { stdout: Some(stdout), stderr }, Streams { stdin: None, stdout: out, stderr: err }))
     }
 
     /// Reads both pipes until they close, even after the size limits are reached, so that a full pipe does not block
@@ -79,7 +80,8 @@ pub(super) struct Captured {
 }
 
 impl<'a> Output<'a> {
-    pub(super) fn new(limit: usize, format: OutputFormat, secrets: &'a Secrets) -> Self {
+    pub(super) fn new(limit: u64, format: OutputFormat, secrets: &'a Secrets) -> Self {
+        let limit = usize::try_from(limit).unwrap_or(MAX_OUTPUT_BYTES).min(MAX_OUTPUT_BYTES);
         let unmasked = (format == OutputFormat::Json && !secrets.is_empty()).then(Vec::new);
         let (masker, tail) = (Masker::new(secrets), Log::default());
         Self { secrets, masker, bytes: Vec::new(), unmasked, tail, limit, too_large: false }
@@ -97,7 +99,7 @@ impl<'a> Output<'a> {
         Captured { bytes: if self.too_large { self.tail.end() } else { self.bytes }, too_large: self.too_large, masked }
     }
 
-    fn push(&mut self, bytes: &[u8]) {
+    pub(super) fn push(&mut self, bytes: &[u8]) {
         if let Some(unmasked) = &mut self.unmasked {
             unmasked.extend_from_slice(bytes);
             self.too_large |= unmasked.len() > self.limit + MAX_MASKED_BYTES;
@@ -118,7 +120,7 @@ impl<'a> Output<'a> {
     }
 }
 
-fn pipe() -> io::Result<(Receiver, OwnedFd)> {
+pub(super) fn pipe() -> io::Result<(Receiver, OwnedFd)> {
     let (reads, writes) = io::pipe()?;
     Ok((Receiver::from_owned_fd(reads.into())?, writes.into()))
 }

@@ -46,6 +46,7 @@ impl Search<'_> {
     }
 }
 
+#[derive(Clone)]
 pub(super) struct Scanner {
     state: State,
     /// The stream position of each byte of the partial match that `state` represents.
@@ -59,6 +60,7 @@ pub(super) struct Scanner {
     branches: Vec<Branch>,
 }
 
+#[derive(Clone)]
 struct Branch {
     scheme: Scheme,
     /// The bytes of an escape sequence that is not complete yet.

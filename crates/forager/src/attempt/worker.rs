@@ -1,0 +1,65 @@
+//! How an attempt is passed to a persistent worker, and how it ended there. These types are part of the keeper protocol,
+//! so their encoding must not change.
+
+use std::path::PathBuf;
+
+use antfarm_model::Name;
+use serde::{Deserialize, Serialize};
+
+use crate::attempt::{Exit, SIGKILL};
+
+/// What a persistent attempt adds to its `Start`, whose command and environment are those of the worker.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct WorkerCall {
+    /// The declared tool, or `None` for a node with `run`.
+    pub(crate) tool: Option<Name>,
+    pub(crate) bundle: Option<WorkerBundle>,
+    /// The attempt's own variables.
+    pub(crate) variables: Vec<(String, String)>,
+    /// The attempt's private directory. If unset, the keeper provides an empty one.
+    pub(crate) dir: Option<PathBuf>,
+    /// Whether the worker must be dead before any outcome but success is reported.
+    pub(crate) kills_on_failure: bool,
+}
+
+/// The bundle that a new worker receives.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct WorkerBundle {
+    pub(crate) digest: [u8; 32],
+    /// The file with the bundle's archive, which exists until the attempt has ended.
+    pub(crate) archive: PathBuf,
+}
+
+/// The bounds on a keeper's workers.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct WorkerLimits {
+    /// The maximum number of workers.
+    pub(crate) slots: u32,
+    pub(crate) idle_ms: u64,
+    pub(crate) max_attempts: u64,
+    /// The forager's capacity, which idle workers and running attempts share.
+    pub(crate) memory_bytes: Option<u64>,
+    pub(crate) named: Vec<(Name, u64)>,
+}
+
+/// How an attempt ended in its worker.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum WorkerEnd {
+    /// The worker replied with a result, which is the report's output.
+    Result,
+    /// The worker replied with an error.
+    Error { message: String, status: i32, retry: bool },
+    /// The worker read the request, but sent no valid reply. The text is the cause, for the user.
+    Unanswered(String),
+}
+
+impl WorkerEnd {
+    /// The exit of an ordinary program that has the same kind of outcome.
+    pub(crate) fn as_exit(&self) -> Exit {
+        match self {
+            Self::Result => Exit::Code(0),
+            Self::Error { status, .. } => Exit::Code(*status),
+            Self::Unanswered(_) => Exit::Signal(SIGKILL),
+        }
+    }
+}

@@ -1,0 +1,33 @@
+//! Chooses the oldest message that can carry the start of a program.
+
+use antfarm_model::Span;
+
+use crate::attempt::{Start, StartOptions};
+use crate::config::OnMasked;
+use crate::keeper::protocol::KeeperRequest;
+use crate::keeper_level::KeeperLevel;
+
+/// The error names what a keeper of this level does not support.
+pub(super) fn start_request(
+    start: Start,
+    mut options: StartOptions,
+    grace: Span,
+    level: KeeperLevel,
+) -> Result<KeeperRequest, &'static str> {
+    let (grace_ms, on_masked) = (grace.0, options.on_masked);
+    Ok(match (options.worker.take(), options.allocation.take()) {
+        (Some(_), _) if !level.supports_workers() => return Err("`persistent`"),
+        (Some(worker), allocation) => {
+            KeeperRequest::StartPersistent { start, grace_ms, options, on_masked, allocation, worker }
+        }
+        (None, Some(_)) if !level.supports_resources() => return Err("`resources`"),
+        (None, Some(allocation)) => KeeperRequest::StartAllocated { start, grace_ms, options, on_masked, allocation },
+        (None, None) if options != StartOptions::default() => match on_masked {
+            _ if !level.supports_options(on_masked) => return Err("this tool"),
+            OnMasked::Warn => KeeperRequest::StartWithOptions { start, grace_ms, options },
+            OnMasked::Fail => KeeperRequest::StartWithMasking { start, grace_ms, options, on_masked },
+        },
+        (None, None) if grace > Span(0) && level.supports_grace() => KeeperRequest::StartWithGrace { start, grace_ms },
+        (None, None) => KeeperRequest::Start(start),
+    })
+}

@@ -1,0 +1,84 @@
+//! Turns what a worker has sent, or its exit, into the report of an attempt, with secrets masked.
+
+use antfarm_model::OutputFormat;
+
+use super::link::{MAX_LINE_BYTES, Received};
+use super::messages::{self, Failure, Reply, Violation};
+use crate::attempt::{Exit, ExitReport, WorkerEnd, excerpt};
+use crate::config::OnMasked;
+use crate::keeper::server::call::Call;
+use crate::keeper::server::supervisor::mask::{Secrets, StreamEnd};
+use crate::keeper::server::supervisor::pipes::{Captured, Output};
+
+/// The limit on a worker's error message, which leaves room for the end of the log in the failure's message.
+const MAX_ERROR_BYTES: usize = 3 << 10;
+
+/// Checks a worker's first line. The error is the attempt's end, unless the worker's exit decides that.
+pub(super) fn of_start(received: Received, secrets: &Secrets) -> Result<(), Option<Exit>> {
+    let cause = match received {
+        Received::Line(line) => match messages::ready(&line) {
+            Ok(()) => return Ok(()),
+            Err(violation) => describe(&violation, &line, secrets),
+        },
+        Received::TooLong => format!("the worker's first line is longer than {MAX_LINE_BYTES} bytes"),
+        Received::Closed => return Err(None),
+    };
+    Err(Some(Exit::NotStarted(cause)))
+}
+
+/// Returns the report, and whether the worker may take another attempt. Returns `None` if it has closed its pipe.
+pub(super) fn of_reply(received: Received, id: u64, call: &Call, secrets: &Secrets) -> Option<(ExitReport, bool)> {
+    let report = |end| ExitReport::without_output(Exit::Worker(end), None);
+    let line = match received {
+        Received::Line(line) => line,
+        Received::TooLong => return Some((ExitReport { too_large: true, ..report(WorkerEnd::Result) }, false)),
+        Received::Closed => return None,
+    };
+    let Reply { result, retire } = match messages::reply(&line, id) {
+        Ok(reply) => reply,
+        Err(violation) => return Some((report(WorkerEnd::Unanswered(describe(&violation, &line, secrets))), false)),
+    };
+    let (report, is_success) = match result {
+        Ok(json) => {
+            let mut output = Output::new(call.result_bytes, OutputFormat::Json, secrets);
+            output.push(json.as_bytes());
+            let Captured { bytes: output, too_large, masked } = output.finish(StreamEnd::Complete);
+            let is_refused = masked && (call.on_masked == OnMasked::Fail || !messages::is_json(&output));
+            let masked = masked.then_some(call.on_masked);
+            (ExitReport { output, too_large, masked, ..report(WorkerEnd::Result) }, !too_large && !is_refused)
+        }
+        Err(Failure { message, status, retry }) => {
+            (report(WorkerEnd::Error { message: shown(message.as_bytes(), secrets), status, retry }), false)
+        }
+    };
+    Some((report, !retire && (is_success || !call.details.kills_on_failure)))
+}
+
+/// The end of an attempt whose worker exited without a reply. `was_killed` means that the worker closed a pipe, and
+/// then did not exit by itself.
+pub(super) fn of_exit(exit: Exit, was_killed: bool, is_delivered: bool) -> Exit {
+    let how = match exit {
+        Exit::NotStarted(_) | Exit::Worker(_) | Exit::Unknown => return exit,
+        Exit::Code(_) | Exit::Signal(_) if was_killed => "closed file descriptor 3 or 4".to_owned(),
+        Exit::Signal(_) if is_delivered => return exit,
+        Exit::Code(code) => format!("exited with status {code}"),
+        Exit::Signal(signal) => format!("was ended by signal {signal}"),
+    };
+    if is_delivered {
+        Exit::Worker(WorkerEnd::Unanswered(format!("the worker {how} without a reply")))
+    } else {
+        Exit::NotStarted(format!("the worker {how} before it was ready for a request"))
+    }
+}
+
+fn describe(violation: &Violation, line: &[u8], secrets: &Secrets) -> String {
+    let (line, cause) = (excerpt(shown(line, secrets).as_bytes()), shown(violation.to_string().as_bytes(), secrets));
+    format!("the worker broke the protocol with the line {line:?} ({cause})")
+}
+
+/// Masks a text, and then shortens it.
+fn shown(text: &[u8], secrets: &Secrets) -> String {
+    let mut text = String::from_utf8_lossy(&secrets.mask(text)).into_owned();
+    text.truncate(text.floor_char_boundary(MAX_ERROR_BYTES));
+    text
+}

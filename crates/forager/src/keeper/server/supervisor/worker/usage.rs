@@ -1,0 +1,60 @@
+//! Attributes what a worker uses to its attempts.
+
+use std::time::Duration;
+
+use antfarm_model::ResourceUsage;
+
+use crate::attempt::Measurement;
+use crate::keeper::server::supervisor::meter::Meter;
+use crate::process::WorkerTree;
+
+/// Reading `/proc` costs more than a trivial attempt. So unless attempts have a request, a shorter one is not measured,
+/// and the worker's CPU time is read at most this often.
+const RESOLUTION: Duration = Duration::from_millis(100);
+
+/// All times are on the monotonic clock. The first attempt includes the worker's start.
+pub(super) struct Usage<'a> {
+    meter: &'a Meter<'a>,
+    resolution: Duration,
+    began: Duration,
+    /// The worker's CPU time before the attempt, and when that was read.
+    cpu_before_ms: u64,
+    read_at: Duration,
+}
+
+impl<'a> Usage<'a> {
+    pub(super) fn new(meter: &'a Meter<'a>, has_request: bool, now: Duration) -> Self {
+        let resolution = if has_request { Duration::ZERO } else { RESOLUTION };
+        Self { meter, resolution, began: now, cpu_before_ms: 0, read_at: now }
+    }
+
+    pub(super) fn begin(&mut self, tree: &WorkerTree, now: Duration) {
+        self.meter.reset_peak();
+        self.began = now;
+        if now >= self.read_at + self.resolution {
+            (self.cpu_before_ms, self.read_at) = (tree.cpu_ms(), now);
+        }
+    }
+
+    pub(super) fn is_over_limit(&self) -> bool {
+        self.meter.is_over_limit()
+    }
+
+    /// Measures an attempt whose worker lives on.
+    pub(super) fn at_reply(&self, tree: &WorkerTree, sentry: u32, now: Duration) -> Option<Measurement> {
+        (now >= self.began + self.resolution).then(|| {
+            let peak_memory_bytes = self.meter.sample_counters(sentry);
+            self.share(Measurement { cpu_ms: tree.cpu_ms(), run_ms: 0, peak_memory_bytes, killed_at_bytes: None }, now)
+        })
+    }
+
+    /// Measures a worker's last attempt. Its peak is that of the worker's whole life.
+    pub(super) fn at_exit(&self, reaped: Option<ResourceUsage>, now: Duration) -> Option<Measurement> {
+        self.meter.finish(reaped).map(|total| self.share(total, now))
+    }
+
+    fn share(&self, total: Measurement, now: Duration) -> Measurement {
+        let run_ms = u64::try_from(now.saturating_sub(self.began).as_millis()).unwrap_or(u64::MAX);
+        Measurement { cpu_ms: total.cpu_ms.saturating_sub(self.cpu_before_ms), run_ms, ..total }
+    }
+}

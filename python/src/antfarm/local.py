@@ -65,9 +65,8 @@ def dev(
     the data for the next start, and `args` are further flags. With `default`, `Client()` uses this cluster inside the
     block. Raises `DevClusterError` unless all foragers are connected after `timeout` seconds.
     """
-    command = [str(find_binary()), "dev", "--allow-shell", f"--queens={queens}", f"--foragers={foragers}"]
-    if b"--allow-install" in subprocess.run([*command[:2], "--help"], capture_output=True, check=False).stdout:
-        command.append("--allow-install")
+    command = [str(find_binary()), "dev", "--allow-shell", "--allow-install"]
+    command += [f"--queens={queens}", f"--foragers={foragers}"]
     command += [f"--slots={slots}"] if slots is not None else []
     command += ["--secure"] if secure else []
     command += [os.fspath(argument) for argument in args]

@@ -9,6 +9,7 @@ import re
 import subprocess
 import sys
 import tarfile
+from contextlib import suppress
 
 import pytest
 from clusters import wait_until
@@ -136,8 +137,9 @@ def test_a_damaged_output_is_not_written(cluster, client, name, tmp_path):
     client.wait(name)
     content = client.read_file(name, "a", "a")
     for stored in (cluster.dir / "store").rglob("*"):
-        if stored.is_file() and content in (whole := stored.read_bytes()):
-            stored.write_bytes(whole.replace(content, content.swapcase()))
+        with suppress(FileNotFoundError, IsADirectoryError):  # the cluster keeps changing its store
+            if content in (whole := stored.read_bytes()):
+                stored.write_bytes(whole.replace(content, content.swapcase()))
     for paths in (None, ["a"]):
         with pytest.raises((errors.DownloadError, errors.GoneError)):
             client.download(name, "a", tmp_path, paths=paths)

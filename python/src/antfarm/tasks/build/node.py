@@ -24,7 +24,7 @@ class Node(Encoder):
         self.item: Handle | None = None
 
     def value(self, value: Any, place: str) -> Any:
-        return self.scope.contents.value(value, place, self)
+        return self.reference(value._source) if type(value) is Handle else self.scope.contents.value(value, place, self)
 
     def scalar(self, value: str | float) -> Any:
         value = super().scalar(value)
@@ -46,11 +46,12 @@ class Node(Encoder):
     def other(self, value: Any) -> Any:
         if isinstance(value, Condition):
             raise UnsupportedValue("a comparison of handles works only in if_")
-        if not isinstance(value, Handle):
-            return super().other(value)
-        reference = self.scope.reference(value._source)
-        if value._source.producer:
-            self.take_files(value._source, value._source.producer)
+        return self.reference(value._source) if isinstance(value, Handle) else super().other(value)
+
+    def reference(self, source: Source) -> dict[str, str]:
+        reference = self.scope.reference(source)
+        if source.producer:
+            self.take_files(source, source.producer)
         return reference
 
     def take_files(self, source: Source, producer: Producer) -> None:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import _thread
 import json
 import os
 import sys
@@ -112,7 +113,7 @@ class Worker:
 
     def leftover(self) -> str | None:
         """Daemon threads do not count, because libraries keep idle ones."""
-        for thread in threading.enumerate():
+        for thread in threading.enumerate() if _thread._count() else ():
             if thread not in self.own_threads and not thread.daemon:
                 return f"the thread {thread.name!r}"
         return "a process" if not self.had_children and has_children() else None

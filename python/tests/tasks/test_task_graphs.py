@@ -65,6 +65,13 @@ def test_options_reach_the_node(client):
     assert attempt["idempotency_key"] != "direct"
 
 
+def test_attempts_share_workers_but_not_keys():
+    with Graph("shared") as graph:
+        attempts = [steps.attempt() for _ in range(20)]
+    attempts = graph.run().result(attempts)
+    assert len({one["pid"] for one in attempts}) < len({one["idempotency_key"] for one in attempts}) == 20
+
+
 def test_conditions_skip_branches_and_filter_items():
     with Graph("conditions") as graph:
         two, mode = add(1), graph.param("x", "{{ x }}")
@@ -88,12 +95,12 @@ def test_sub_graphs_nest_and_use_outer_handles():
     assert graph.run(params={"step": 2}).result(found) == expected
 
 
-def test_maps_may_be_empty_or_larger_than_a_result_and_a_log_entry():
-    texts = [f"{number:0120}" for number in range(10_000)]
+def test_maps_may_be_empty_or_larger_than_a_log_entry_and_a_response():
+    texts = [f"{number:060000}" for number in range(150)]
     with Graph("large") as graph:
         mapped = same.map(texts)
-        found = [mapped, same(mapped[-1]), same.map(same.map(texts[:1000])), same.map([]), same.map(same([]))]
-    assert graph.run().result(found) == [texts, texts[-1], texts[:1000], [], []]
+        found = [mapped, same(mapped[-1]), same.map(same.map(texts[:3])), same.map([]), same.map(same([]))]
+    assert graph.run().result(found) == [texts, texts[-1], texts[:3], [], []]
 
 
 def test_an_argument_over_the_limit_is_named():
@@ -111,6 +118,7 @@ def test_a_failure_shows_the_traceback_and_keeps_other_results():
         RunFailed, match=r'(?s)File "steps.py", line \d+, in divide\n +return a / b.*TypeError'
     ) as raised:
         graph.run()
+    assert str(raised.value).count("Traceback") == str(raised.value).count("dividing") == 1
     run = raised.value.run
     assert (raised.value.node, run.result([quotients[0], alert])) == ("divide[1]", [0.5, "divide[1]"])
     with pytest.raises(RunFailed, match="TypeError"):

@@ -15,10 +15,6 @@ CHECK_SECONDS = 2
 BAR_WIDTH = 20
 # The reasons for which a node waits until someone changes the cluster.
 STALLED = ("no_forager_with_", "no_forager_available", "pin_not_met")
-ADVICE = {
-    "antfarm.install": "Dependencies need a forager with `allow_install = true`, or `antfarm dev --allow-install`.",
-    "antfarm.shell": "Python tasks need a forager with `allow_shell = true`, or `antfarm dev --allow-shell`.",
-}
 
 
 class Progress:
@@ -67,8 +63,7 @@ class Progress:
         if is_idle and (ready := next(self.client.nodes(graph, state="ready"), None)):
             why = self.client.explain(graph, ready["id"])
             if why["reason"].startswith(STALLED):
-                advice = next((text for word, text in ADVICE.items() if word in why["explanation"]), why.get("change"))
-                self.notice(why["reason"], f"{graph}/{ready['id']} waits: {why['explanation']}. {advice or ''}")
+                self.notice(why["reason"], f"{graph}/{ready['id']} waits: {why['explanation']}. {advice(why)}")
 
     def notice(self, subject: str, text: str) -> None:
         if subject not in self.noticed:
@@ -80,3 +75,11 @@ class Progress:
         if self.width:
             print(file=sys.stderr)
         self.width = 0
+
+
+def advice(why: views.ExplanationView) -> str:
+    if why["reason"] == "no_forager_with_tool" and "antfarm.shell" in why["explanation"]:
+        return "Python tasks need a forager with `allow_shell = true`, or `antfarm dev --allow-shell`."
+    if "antfarm.install" in why["explanation"]:
+        return "Dependencies need a forager with `allow_install = true`, or `antfarm dev --allow-install`."
+    return why.get("change") or ""

@@ -25,6 +25,7 @@ T = TypeVar("T")
 
 OUTAGE_SECONDS = 120
 MAX_LOG_CHARACTERS = 16_000
+MAX_LINE_CHARACTERS = 1000
 
 
 class Run:
@@ -115,11 +116,19 @@ class Run:
         troubles = report.get("troubles", [])
         if not troubles or report["state"] == "cancelled":
             return RunFailed(f"{self.id} ended as {report['state']}", self)
-        first, *others = troubles
+        first, *others = sorted(troubles, key=lambda trouble: trouble["state"] != "failed")
         reason = first.get("reason") or ""
         # The reason has only a shortened end of the log, and serves if the log is out of reach.
         with suppress(AntfarmError):
-            if log := self.client.log(self.id, first["id"]).rstrip()[-MAX_LOG_CHARACTERS:]:
-                reason = reason.partition("\n")[0] + "\n" + log
-        also = f" (and so did {', '.join(other['id'] for other in others)})" if others else ""
+            if log := self.client.log(self.id, first["id"]).rstrip():
+                reason = with_log(reason, log)
+        also = f" (see also {', '.join(other['id'] for other in others)})" if others else ""
         return RunFailed(f"{self.id}/{first['id']} {first['state']}{also}: {reason}", self, first["id"])
+
+
+def with_log(reason: str, log: str) -> str:
+    """Replaces the part of the log that a reason has after a colon with a longer one."""
+    parts = reason.partition("\n")[0].split(": ")
+    kept = next((count for count in range(1, len(parts)) if ": ".join(parts[count:]).lstrip("…") in log), len(parts))
+    lines = [line[:MAX_LINE_CHARACTERS] + "…" * (len(line) > MAX_LINE_CHARACTERS) for line in log.splitlines()]
+    return ": ".join(parts[:kept]) + "\n" + "\n".join(lines)[-MAX_LOG_CHARACTERS:]

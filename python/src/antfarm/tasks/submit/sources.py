@@ -28,14 +28,15 @@ class Sources:
     def __init__(self, task_modules: Iterable[str], class_modules: Iterable[str]) -> None:
         self.files: dict[str, Path] = {}
         self.visited: set[str] = set()
-        self.pending: list[str] = []
+        self.pending = list(class_modules)
         own = [name for name in task_modules if not name.startswith("antfarm.")]
+        if "__main__" in self.pending and "__main__" not in own:
+            own.append("__main__")
         self.preload = [main_name() if name == "__main__" else name for name in own]
         self.task_packages = {name.partition(".")[0] for name in self.preload}
-        for name in (*own, *class_modules):
-            self.pending.append(main_name() if name == "__main__" else name)
-            if name in own or name == "__main__":
-                self.add(self.pending[-1], Path(sys.modules[name].__file__ or ""))
+        for name, name_in_worker in zip(own, self.preload, strict=True):
+            self.add(name_in_worker, Path(sys.modules[name].__file__ or ""))
+        self.pending += self.preload
         while self.pending:
             self.visit(self.pending.pop())
 

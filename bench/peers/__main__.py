@@ -8,10 +8,12 @@ import os
 from .sandbox import isolate
 
 FUNCTIONS = ["noop", "chains", "latency"]
+SHAPES = ["all", "pure", "guarded", "chains", "pure_map", "guarded_map"]
 FAULTS = ["kill", "pause"]
 # For each system: its measurements, and its options with their defaults.
 SYSTEMS: dict[str, tuple[list[str], dict[str, int]]] = {
     "ray": (FUNCTIONS, {"tasks": 5000, "runs": 3, "trials": 300}),
+    "python": (SHAPES, {"tasks": 10_000, "runs": 3, "workers": 1, "slots": 2}),
     "dask": (FUNCTIONS, {"tasks": 3000, "runs": 3, "trials": 300}),
     "celery": (FUNCTIONS, {"tasks": 5000, "runs": 3, "trials": 300}),
     "hyperqueue": (["program"], {"tasks": 3000, "runs": 3, "workers": 3, "slots": 8}),

@@ -3,21 +3,16 @@
 import os
 from argparse import Namespace
 from pathlib import Path
+from typing import Any
 
 from .functions import CHAIN_LENGTH, measure_functions
 from .timing import Result
 
+CPUS = 2
+
 
 def measure(options: Namespace) -> Result:
-    # The second variable makes Ray use loopback without looking up a route to a public address.
-    os.environ.update(RAY_USAGE_STATS_ENABLED="0", RAY_ENABLE_WINDOWS_OR_OSX_CLUSTER="0")
-    # Without this file in HOME, Ray queries cloud metadata services even when usage statistics are off.
-    Path("ray_bootstrap_config.yaml").write_text("{}")
-    import ray  # type: ignore[import-not-found]
-
-    ray.init(
-        num_cpus=2, include_dashboard=False, log_to_driver=False, logging_level="error", object_store_memory=256 << 20
-    )
+    ray = start_ray()
     noop = ray.remote(lambda *_: None)
 
     def chains(count: int, length: int = CHAIN_LENGTH) -> None:
@@ -29,3 +24,20 @@ def measure(options: Namespace) -> Result:
     result = measure_functions(options, lambda count: chains(count, 1), chains, lambda: ray.get(noop.remote()))
     ray.shutdown()
     return {"version": ray.__version__, **result}
+
+
+def start_ray() -> Any:
+    # The second variable makes Ray use loopback without looking up a route to a public address.
+    os.environ.update(RAY_USAGE_STATS_ENABLED="0", RAY_ENABLE_WINDOWS_OR_OSX_CLUSTER="0")
+    # Without this file in HOME, Ray queries cloud metadata services even when usage statistics are off.
+    Path("ray_bootstrap_config.yaml").write_text("{}")
+    import ray  # type: ignore[import-not-found]
+
+    ray.init(
+        num_cpus=CPUS,
+        include_dashboard=False,
+        log_to_driver=False,
+        logging_level="error",
+        object_store_memory=256 << 20,
+    )
+    return ray

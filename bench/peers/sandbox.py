@@ -25,8 +25,9 @@ def isolate() -> None:
         signal.signal(number, lambda received, _: sys.exit(128 + received))
     path = os.pathsep.join(map(os.path.abspath, [os.path.dirname(sys.executable), *os.get_exec_path()]))
     with tempfile.TemporaryDirectory(prefix="peers-") as folder:
-        package_root = str(Path(__file__).parent.parent)
-        env = os.environ | {INSIDE: "1", "HOME": folder, "TMPDIR": folder, "PATH": path, "PYTHONPATH": package_root}
+        bench = Path(__file__).parent.parent
+        packages = os.pathsep.join([str(bench), str(bench.parent / "python" / "src")])
+        env = os.environ | {INSIDE: "1", "HOME": folder, "TMPDIR": folder, "PATH": path, "PYTHONPATH": packages}
         command = [*UNSHARE, sys.executable, "-B", "-m", "peers", *sys.argv[1:]]
         # Leaving this block closes the pipe and waits, so no process outlives the directory.
         with subprocess.Popen(command, stdin=subprocess.PIPE, cwd=folder, env=env, start_new_session=True) as child:

@@ -1,5 +1,6 @@
 """Whole programs, run as a user runs them."""
 
+import ast
 import os
 import re
 import signal
@@ -13,7 +14,7 @@ from scripts import ROOT, python, started, write
 import antfarm
 
 SQUARES = ROOT / "examples/python/squares.py"
-MANUAL = re.findall(r"```python\n(.*?)```", (ROOT / "docs/python.md").read_text(), re.DOTALL)
+FIRST_EXAMPLE, *MANUAL = re.findall(r"```python\n(.*?)```", (ROOT / "docs/python.md").read_text(), re.DOTALL)
 
 
 def test_the_example_runs_twice_and_shows_progress_only_on_a_terminal(cluster):
@@ -66,6 +67,10 @@ def test_without_a_suitable_forager_a_run_explains_its_wait_until_ctrl_c():
 def allow_interrupts():
     """A shell's background job inherits an ignored SIGINT."""
     signal.signal(signal.SIGINT, signal.SIG_DFL)
+
+
+def test_the_manual_starts_with_the_example():
+    assert ast.dump(ast.parse(FIRST_EXAMPLE)) == ast.dump(ast.parse(SQUARES.read_text()))
 
 
 @pytest.mark.parametrize("example", MANUAL, ids=range(len(MANUAL)))

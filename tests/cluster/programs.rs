@@ -7,3 +7,4 @@ mod ordinary_hosts;
 mod ordinary_programs;
 mod program;
 mod secrets;
+mod workers;

@@ -3,7 +3,7 @@
 
 use std::path::PathBuf;
 
-use antfarm_model::Name;
+use antfarm_model::{FilePattern, Name};
 use serde::{Deserialize, Serialize};
 
 use crate::attempt::{Exit, SIGKILL};
@@ -20,6 +20,8 @@ pub(crate) struct WorkerCall {
     pub(crate) dir: Option<PathBuf>,
     /// Whether the worker must be dead before any outcome but success is reported.
     pub(crate) kills_on_failure: bool,
+    /// The files that a success must leave in `dir`.
+    pub(crate) outputs: Vec<FilePattern>,
 }
 
 /// The bundle that a new worker receives.

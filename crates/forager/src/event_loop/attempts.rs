@@ -233,7 +233,9 @@ impl Attempts {
     pub(super) fn launch(&mut self) -> bool {
         let mut has_requeued = false;
         for attempt in std::mem::take(&mut self.pending_launches) {
-            let Some(&Running { assign: Some(ref assign), mark, .. }) = self.table.find(&attempt) else { continue };
+            let Some(&Running { assign: Some(ref assign), mark, ref outputs, .. }) = self.table.find(&attempt) else {
+                continue;
+            };
             let (assign, directory) = (Arc::clone(assign), self.files.directory(&attempt));
             if self.needs_lease(&assign) {
                 let outputs = self.table.remove_running(&attempt).and_then(|running| running.outputs);
@@ -246,14 +248,23 @@ impl Attempts {
                 has_requeued = true;
                 continue;
             }
+            let outputs = outputs.as_ref().map(|outputs| outputs.patterns.clone()).unwrap_or_default();
             let tool = self.tools.find(&assign.work.tool).expect("checked when the attempt was admitted").clone();
             let may_overlap = assign.work.effects.may_overlap();
             tracing::debug!(%attempt, epoch = assign.epoch.0, may_overlap, "attempt started");
             self.count_call(attempt);
             let (grace, key) = (self.lease.grace_of(&attempt), self.keys.take(&attempt));
             let allocation = self.allocations.find(&attempt).cloned().map(Box::new);
-            let job =
-                Job { assign, mark, grace, key, directory, bundle: self.files.worker_bundle(&attempt), allocation };
+            let job = Job {
+                assign,
+                mark,
+                grace,
+                key,
+                directory,
+                bundle: self.files.worker_bundle(&attempt),
+                outputs,
+                allocation,
+            };
             self.table.launched(&attempt, self.runner.start(tool, job));
             self.accepted.push(attempt);
         }

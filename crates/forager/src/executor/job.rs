@@ -4,7 +4,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use antfarm_env::Env;
-use antfarm_model::{Name, Span};
+use antfarm_model::{FilePattern, Name, Span};
 use antfarm_protocol::Assign;
 use antfarm_storage::Disk;
 
@@ -25,6 +25,8 @@ pub(crate) struct Job {
     pub(crate) directory: Option<PathBuf>,
     /// The graph's bundle, if the attempt runs in a worker.
     pub(crate) bundle: Option<WorkerBundle>,
+    /// The files to store after a success.
+    pub(crate) outputs: Vec<FilePattern>,
     /// The attempt's resources, if it has a request.
     pub(crate) allocation: Option<Box<Allocation>>,
 }

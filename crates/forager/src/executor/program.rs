@@ -79,6 +79,7 @@ pub(crate) fn prepare(
             variables: environment(job),
             dir: job.directory.clone(),
             kills_on_failure: !assign.work.effects.may_overlap(),
+            outputs: job.outputs.clone(),
         }));
     } else if let Some(directory) = &job.directory {
         start.environment.extend(directory.to_str().map(|path| ("PWD".to_owned(), path.to_owned())));

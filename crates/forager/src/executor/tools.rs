@@ -110,3 +110,22 @@ impl Tools {
         self.0.keys().cloned().collect()
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use antfarm_model::ProtocolLevel;
+
+    use super::*;
+
+    #[test]
+    fn a_forager_with_the_keeper_of_an_earlier_release_offers_no_persistent_work() {
+        let text = "name = 'f'\ndata_dir = 'd'\nqueens = ['q:1']\nbuiltin_tools = false\n\
+                    [tools.t]\ncommand = ['a']\npersistent = true";
+        let (config, options) = ForagerConfig::parse_with_options(text).expect("it is valid");
+        for (level, is_offered) in [("1", false), ("2", false), ("5", true)] {
+            let keeper = KeeperLevel::negotiate(Some(level));
+            assert_eq!(Tools::of(&config, &options, None, keeper).names().len(), usize::from(is_offered));
+            assert_eq!(keeper.protocol_level() >= ProtocolLevel::V3, is_offered, "persistent nodes need level 3");
+        }
+    }
+}

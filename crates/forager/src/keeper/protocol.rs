@@ -208,6 +208,7 @@ mod tests {
     use serde::de::DeserializeOwned;
 
     use super::*;
+    use crate::attempt::{WorkerBundle, WorkerEnd};
     use crate::keeper::frame::{FrameBuffer, encode};
 
     fn check<T: Serialize + DeserializeOwned + PartialEq + Debug>(messages: &[T], expected: &[&str]) {
@@ -244,13 +245,8 @@ mod tests {
         }
     }
 
-    fn deadlines() -> Deadlines {
-        Deadlines { stop_at: Duration::from_nanos(5), kill_at: Duration::from_nanos(6) }
-    }
-
-    #[test]
-    fn forager_messages_match_their_golden_bytes() {
-        let start = Start {
+    fn start() -> Start {
+        Start {
             attempt: attempt(),
             mark: 10,
             guarded: true,
@@ -258,7 +254,16 @@ mod tests {
             environment: vec![("b".into(), "c".into())],
             input: "d".into(),
             output_bytes: 11,
-        };
+        }
+    }
+
+    fn deadlines() -> Deadlines {
+        Deadlines { stop_at: Duration::from_nanos(5), kill_at: Duration::from_nanos(6) }
+    }
+
+    #[test]
+    fn forager_messages_match_their_golden_bytes() {
+        let start = start();
         check(
             &[KeeperRequest::StartWithGrace { start: start.clone(), grace_ms: 12 }],
             &["140000000108010203040a01010161010162016301640b0c"],
@@ -346,6 +351,27 @@ mod tests {
     }
 
     #[test]
+    fn worker_messages_match_their_golden_bytes() {
+        let limits =
+            WorkerLimits { slots: 1, idle_ms: 2, max_attempts: 3, memory_bytes: Some(4), named: allocation().named };
+        let worker = Box::new(WorkerCall {
+            tool: None,
+            bundle: Some(WorkerBundle { digest: [0x11; 32], archive: "/a".into() }),
+            variables: vec![("e".into(), "f".into())],
+            dir: Some("/d".into()),
+            kills_on_failure: true,
+            outputs: vec![antfarm_model::FilePattern::new("o").expect("a pattern")],
+        });
+        let (start, options, on_masked) = (start(), StartOptions::default(), OnMasked::Fail);
+        let start =
+            KeeperRequest::StartPersistent { start, grace_ms: 12, options, on_masked, allocation: None, worker };
+        check(&[KeeperRequest::WorkerLimits(limits), start], &golden::WORKER_REQUESTS);
+        let error = WorkerEnd::Error { message: "m".into(), status: 3, retry: true };
+        let ends = [WorkerEnd::Result, error, WorkerEnd::Unanswered("m".into())].map(Exit::Worker);
+        check(&ends, &["03000000010400", "07000000010401016d0601", "05000000010402016d"]);
+    }
+
+    #[test]
     fn log_messages_match_their_golden_bytes() {
         let log = Log::from((b"abc".to_vec(), 2, 7));
         let slice = Some(log.slice(None));
@@ -384,6 +410,12 @@ pub(super) mod golden {
 
     pub(in crate::keeper) const RESOURCE_EVENTS: [&str; 2] =
         ["16000000010d010203040105010601013001016e070101022f63", "07000000010e0102040103"];
+
+    pub(in crate::keeper) const WORKER_REQUESTS: [&str; 2] = [
+        "0b000000010d010203010401016e07",
+        "4d000000010e010203040a01010161010162016301640b0c000000000001000001\
+         1111111111111111111111111111111111111111111111111111111111111111022f61010165016601022f640101016f",
+    ];
 
     pub(in crate::keeper) const RULES: &str = "0a000000010b0102030402010401";
 

@@ -7,18 +7,18 @@ use std::os::unix::fs::FileExt;
 use std::sync::LazyLock;
 use std::time::Duration;
 
-use crate::process::proc_files::{cpu_ms, has_child_lists, listed_children};
+use crate::process::proc_files::{cpu_ms, has_child_lists, listed_children, status};
 use crate::process::tree::{children, descendants, kill_descendants_except};
 use crate::process::{Backoff, PinnedProcess, ProcessMark};
 
 /// The maximum number of kill rounds after an attempt, which span about a second.
 const MAX_ROUNDS: u32 = 10;
 
-/// Pids do not wrap around within this time, so an unchanged last pid shows that no process was created.
+/// Pids do not wrap around within this time, so the last pid shows which processes are new.
 const LAST_PID_VALIDITY: Duration = Duration::from_millis(50);
 
-/// The last pid that was allocated in this namespace, as text.
-type LastPid = [u8; 16];
+/// With more new pids than this, reading the lists of children is cheaper than inspecting each.
+const MAX_NEW_PIDS: u32 = 16;
 
 /// The processes that a worker had when it became ready.
 pub(crate) struct WorkerTree {
@@ -26,7 +26,7 @@ pub(crate) struct WorkerTree {
     sentry: u32,
     own: Vec<ProcessMark>,
     /// The last pid and the monotonic time before the latest check that found no other process.
-    clean_at: Option<(LastPid, Duration)>,
+    clean_at: Option<(u32, Duration)>,
 }
 
 impl WorkerTree {
@@ -43,10 +43,26 @@ impl WorkerTree {
     /// Kills all other descendants of the sentry. Returns whether they are known to be gone.
     pub(crate) async fn kill_others(&mut self, now: Duration) -> bool {
         let last = last_pid();
-        let is_unchanged = |(pid, at)| Some(pid) == last && now < at + LAST_PID_VALIDITY;
-        let is_clean = self.clean_at.is_some_and(is_unchanged) || self.kill_in_rounds().await;
+        let before = self.clean_at.filter(|(_, at)| now < *at + LAST_PID_VALIDITY).map(|(pid, _)| pid);
+        let is_clean =
+            before.zip(last).is_some_and(|(before, last)| self.has_no_new(before, last)) || self.kill_in_rounds().await;
         self.clean_at = last.filter(|_| is_clean).zip(Some(now));
         is_clean
+    }
+
+    /// Whether the processes after the pid `before` are known to be gone or unrelated. Parents are inspected before
+    /// their children, so an orphan is seen with its new parent.
+    fn has_no_new(&self, before: u32, last: u32) -> bool {
+        let is_ours = |parent| parent == self.sentry || self.own.iter().any(|own| own.id == parent);
+        let is_unrelated = |id| {
+            matches!(PinnedProcess::open(id), Ok(None))
+                || matches!(status(id), Ok(Some(status)) if !is_ours(status.parent))
+        };
+        match last.checked_sub(before) {
+            Some(0) => true,
+            Some(1..=MAX_NEW_PIDS) => (before + 1..=last).all(is_unrelated) && last_pid() == Some(last),
+            Some(_) | None => false,
+        }
     }
 
     async fn kill_in_rounds(&self) -> bool {
@@ -88,9 +104,10 @@ impl WorkerTree {
     }
 }
 
-/// Returns `None` on a kernel without `CONFIG_CHECKPOINT_RESTORE`.
-fn last_pid() -> Option<LastPid> {
+/// The last pid that was allocated in this namespace. `None` on a kernel without `CONFIG_CHECKPOINT_RESTORE`.
+fn last_pid() -> Option<u32> {
     static FILE: LazyLock<Option<File>> = LazyLock::new(|| File::open("/proc/sys/kernel/ns_last_pid").ok());
-    let mut text = LastPid::default();
-    (FILE.as_ref()?.read_at(&mut text, 0).ok()? > 0).then_some(text)
+    let mut text = [0; 16];
+    let length = FILE.as_ref()?.read_at(&mut text, 0).ok()?;
+    String::from_utf8_lossy(&text[..length]).trim_end().parse().ok()
 }

@@ -98,6 +98,7 @@ impl Harness {
             key: None,
             directory: None,
             bundle: None,
+            outputs: Vec::new(),
             allocation: None,
             mark: self.runner.context.env.random(),
         };

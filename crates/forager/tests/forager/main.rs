@@ -14,3 +14,4 @@ mod resources;
 mod sentries;
 mod sessions;
 mod shutdown;
+mod workers;

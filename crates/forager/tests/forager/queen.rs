@@ -191,7 +191,7 @@ pub(crate) async fn pid_in(path: &Path) -> u32 {
 pub(crate) async fn wait_for_exit(pid: u32) {
     let gone = async {
         while is_alive(pid) {
-            tokio::task::yield_now().await;
+            tokio::time::sleep(Duration::from_millis(2)).await;
         }
     };
     timeout(TIMEOUT, gone).await.expect("it ends");

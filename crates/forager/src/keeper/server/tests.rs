@@ -7,6 +7,7 @@ use antfarm_model::{Fence, GraphNo, NodeNo};
 use tokio::net::UnixStream;
 
 use super::*;
+use crate::attempt::{Exit, WorkerEnd};
 
 /// Clocks that the test advances manually. Spawned tasks never run.
 #[derive(Clone, Default)]
@@ -188,4 +189,17 @@ fn a_disconnect_grace_period_lets_running_attempts_outlive_the_lease_but_does_no
     assert!(!server.attempts[&late].is_running());
     server.handle_request(KeeperRequest::Lease(Deadlines::PAST));
     assert_eq!(server.attempts[&attempt()].deadlines(), Deadlines::PAST);
+}
+
+#[test]
+fn a_forager_of_an_earlier_release_receives_a_workers_reply_as_an_exit_status() {
+    let (mut server, _) = server();
+    server.handle_request(start(false));
+    let error = WorkerEnd::Error { message: "busy".into(), status: 75, retry: true };
+    server.ended(attempt(), ExitReport::without_output(Exit::Worker(error), None));
+    let events: Vec<_> = server.attempts[&attempt()].exit_events(attempt(), KeeperLevel::FIRST).collect();
+    assert_eq!(
+        events,
+        [KeeperEvent::Ended { attempt: attempt(), ended: ExitReport::without_output(Exit::Code(75), None) }]
+    );
 }

@@ -5,7 +5,8 @@ use std::process::Command;
 use antfarm_store::StoreConfig;
 
 use super::*;
-use crate::queen::{host, succeeded};
+use crate::queen::{host, is_alive, pid_in, succeeded};
+use crate::workers::WORKER;
 
 const VARIABLES: [(&str, &str); 3] =
     [("AWS_ACCESS_KEY_ID", "test-id"), ("AWS_SECRET_ACCESS_KEY", "test-secret"), ("FILES_TEST_INHERITED", "kept")];
@@ -53,4 +54,24 @@ async fn a_run_node_with_files_runs_in_its_private_directory_instead_of_shell_cw
     assert!(!farm.fixture.path("out").exists());
     forager.stop();
     forager.wait().await.expect("it was asked to stop");
+}
+
+#[tokio::test]
+async fn a_guarded_worker_is_dead_before_its_missing_outputs_are_reported() {
+    let mut farm = Farm::new().await;
+    (farm.host, farm.config.0) = (host(), farm.fixture.config_with(&[&farm.queen], WORKER));
+    farm.config.1.programs.entry(name("t")).or_default().persistent = true;
+    for (file, script) in [("10.sh", "echo $$ > pid; printf abc > $dir/out"), ("11.sh", "")] {
+        std::fs::write(farm.fixture.path(file), script).expect("the directory is writable");
+    }
+    let (_forager, mut session) = farm.start().await;
+    send(&mut session, with_outputs(10), task(10)).await;
+    assert_eq!(files_result(&mut session).await.outputs.bytes, 3);
+    let worker = pid_in(&farm.fixture.path("pid")).await;
+    assert!(is_alive(worker));
+    send(&mut session, with_outputs(11), task(11)).await;
+    for fence in [10, 11] {
+        assert_eq!(session.receive().await, Accept { attempts: vec![attempt(fence)] }.into());
+    }
+    assert!(failure(&mut session).await.contains("outputs are missing") && !is_alive(worker));
 }

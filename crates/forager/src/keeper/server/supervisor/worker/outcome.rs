@@ -1,5 +1,8 @@
 //! Turns what a worker has sent, or its exit, into the report of an attempt, with secrets masked.
 
+use std::sync::Arc;
+
+use antfarm_files::{Filter, select};
 use antfarm_model::OutputFormat;
 
 use super::link::{MAX_LINE_BYTES, Received};
@@ -8,10 +11,14 @@ use crate::attempt::{Exit, ExitReport, WorkerEnd, excerpt};
 use crate::config::OnMasked;
 use crate::keeper::server::call::Call;
 use crate::keeper::server::supervisor::mask::{Secrets, StreamEnd};
+use crate::keeper::server::supervisor::meter::on_thread;
 use crate::keeper::server::supervisor::pipes::{Captured, Output};
 
 /// The limit on a worker's error message, which leaves room for the end of the log in the failure's message.
 const MAX_ERROR_BYTES: usize = 3 << 10;
+
+/// The keeper lists at most this many outputs. With more, it kills the worker, and the forager still stores them.
+const MAX_CHECKED_OUTPUTS: usize = 100_000;
 
 /// Checks a worker's first line. The error is the attempt's end, unless the worker's exit decides that.
 pub(super) fn of_start(received: Received, secrets: &Secrets) -> Result<(), Option<Exit>> {
@@ -52,6 +59,12 @@ pub(super) fn of_reply(received: Received, id: u64, call: &Call, secrets: &Secre
         }
     };
     Some((report, !retire && (is_success || !call.details.kills_on_failure)))
+}
+
+/// Whether the forager will find the attempt's outputs. It looks for them only after the worker is free again.
+pub(super) async fn has_outputs(call: Arc<Call>) -> bool {
+    let Some(dir) = call.details.dir.clone().filter(|_| !call.details.outputs.is_empty()) else { return true };
+    on_thread(move || select(&dir, &call.details.outputs, Filter::Everything, MAX_CHECKED_OUTPUTS).is_ok()).await
 }
 
 /// The end of an attempt whose worker exited without a reply. `was_killed` means that the worker closed a pipe, and

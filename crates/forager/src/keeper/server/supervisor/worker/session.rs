@@ -110,7 +110,12 @@ impl<'a> Session<'a> {
         let (report, may_continue) = outcome::of_reply(received, self.id, &call, self.secrets).ok_or(Ending::Exit)?;
         let stopped = self.interruption();
         self.report = Some(ExitReport { stopped, ..report });
-        if may_continue && stopped.is_none() && !self.link.is_sending() { Ok(()) } else { Err(Ending::Kill) }
+        let may_continue = may_continue && stopped.is_none() && !self.link.is_sending();
+        if may_continue && (!call.details.kills_on_failure || outcome::has_outputs(call).await) {
+            Ok(())
+        } else {
+            Err(Ending::Kill)
+        }
     }
 
     async fn report_reply(&mut self, tree: &WorkerTree, sentry: u32) -> Result<(), Ending> {

@@ -1,0 +1,80 @@
+//! Persistent tools and `run` nodes in a real cluster.
+
+use antfarm_testkit::{Cluster, Command, Ports, Scratch, Turn, is_alive, wait_until};
+use anyhow::Context;
+use serde_json::{Value, json};
+
+use crate::support::fixtures::GRAPH_TIMEOUT;
+
+const MANUAL: &str = include_str!("../../../docs/workers.md");
+
+/// Runs the command in each request's `args` in the attempt's directory, and replies with its pid.
+const WORKER: &str = r#"
+home=$PWD; echo '{"ready":true}' >&4
+while read -r request <&3; do
+  dir=${request##*'"dir":"'}; cd "${dir%%'"'*}"
+  command=${request#*'"args":"'}; eval "${command%%'"'*}" || exit
+  echo "${request%%,*},\"result\":$$}" >&4
+done
+"#;
+
+fn example(language: &str) -> &'static str {
+    let (_, rest) = MANUAL.split_once(&format!("```{language}\n")).expect("the manual has the example");
+    rest.split_once("```").expect("the block ends").0
+}
+
+#[test]
+fn dev_runs_the_manuals_example_and_workers_with_files_and_an_install_directory() {
+    let (_turn, ports, scratch) = (Turn::exclusive(), Ports::take(), Scratch::new());
+    scratch.write("squares.yaml", example("yaml"));
+    scratch.write("square.sh", example("sh"));
+    scratch.write("worker.sh", WORKER);
+    let tool = "command = ['sh', 'worker.sh']\npersistent = true\nallow_files = true\ncost_class = 'io'";
+    scratch.write("tools.toml", &format!("[tools.w]\n{tool}"));
+    let graph = json!({"id": "files", "files": ["worker.sh"], "nodes": {
+        "write": {"tool": "w", "args": "[ ! -e worker.sh ] && echo $$ > out", "outputs": ["out"]},
+        "read": {"tool": "w", "args": "grep -rx $$ .", "inputs": ["write"]},
+        "install": {"run": "exec sh worker.sh", "persistent": true, "requires": {"antfarm.install": "true"},
+            "args": "touch ${ANTFARM_INSTALL_DIR:?}/package"},
+    }});
+    scratch.write("files.json", &graph.to_string());
+    let dev = |more: &str| {
+        let options = "--queens 1 --foragers 1 --dir d --tools tools.toml --allow-shell --json";
+        let line = format!("dev --base-port {} {options} {more} --exec squares.yaml files.json", ports.base());
+        Command::antfarm(line.split_whitespace()).in_folder(scratch.folder()).within(GRAPH_TIMEOUT).run()
+    };
+    assert!(dev("").exits(2).stderr.contains("add --allow-install"));
+    let done = dev("--allow-install").exits(0);
+    assert_eq!(done.json()["graphs"][0]["results"], json!({"square": [1, 4, 9]}), "{}", done.stdout);
+    assert!(scratch.path("d/forager-1/data/installed/package").exists());
+}
+
+#[test]
+fn a_worker_serves_one_bundle_across_a_reload_and_a_crash_until_a_timeout_kills_it() {
+    let cluster = Cluster::spec().foragers(1).forager_settings("allow_shell = true\n[cache]\nmax_bytes = 0").start();
+    let run = |id: &str, version: &str, (args, timeout): (&str, &str), status| -> Value {
+        cluster.scratch().write("version", version);
+        let node = json!({"run": WORKER, "persistent": true, "effects": "pure", "args": args, "timeout": timeout});
+        let graph = json!({"id": id, "files": ["version"], "nodes": {"only": node}});
+        let file = cluster.scratch().write("g.json", &graph.to_string());
+        let _ = cluster.antfarm(&["submit", "--wait", file.to_str().expect("it is UTF-8")]).exits(status);
+        cluster.antfarm(&["node", "show", &format!("{id}/only"), "--json"]).exits(0).json()["result"].take()
+    };
+    let worker = |id, version| -> i32 {
+        serde_json::from_value(run(id, version, (&format!("grep {version} $home/version"), "10m"), 0)).expect("a pid")
+    };
+    let (first, second) = (worker("a", "one"), worker("b", "two"));
+    assert_ne!(first, second);
+    let _ = cluster.antfarm(&["forager", "reload", "--pid", &cluster.forager(1).pid().to_string()]).exits(0);
+    assert_eq!(worker("reloaded", "one"), first);
+    cluster.forager(1).kill_and_restart();
+    assert_eq!((worker("c", "one"), worker("d", "two")), (first, second));
+    run("e", "one", ("sleep 600", "1s"), 1);
+    wait_until("the worker's exit", GRAPH_TIMEOUT, || (!is_alive(first)).then_some(()).context("it runs"));
+    assert!(is_alive(second));
+
+    // An archive that was deleted costs one attempt, and is then written again.
+    std::fs::remove_dir_all(cluster.forager(1).data().join("files/workers")).expect("it exists");
+    run("f", "one", ("true", "10m"), 1);
+    assert_ne!(worker("g", "one"), first);
+}

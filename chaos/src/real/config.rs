@@ -10,6 +10,9 @@ use crate::work::{LIMITED_PROGRAMS, PROGRAMS, Program};
 
 pub(super) const FORAGERS: u16 = 3;
 
+/// This forager starts a process for each attempt. The others run the same tools in persistent workers.
+const FORAGER_WITHOUT_WORKERS: &str = "forager-3";
+
 /// The slots of each forager.
 pub(super) const SLOTS: u32 = 8;
 
@@ -75,17 +78,21 @@ pub(super) fn forager(name: &str, cluster: &Cluster) -> String {
         zone_of(name),
     );
     for program in PROGRAMS.iter().chain(&LIMITED_PROGRAMS) {
-        let script = script(program, name, ledger);
+        // The ledger times a rate-limited attempt by the start of its process, which a worker's attempt does not have.
+        let is_persistent = name != FORAGER_WITHOUT_WORKERS && program.name != Tool::Paced.name();
+        let (main, key) = if is_persistent { (WORKER_MAIN, "persistent = true\n") } else { (PROGRAM_MAIN, "") };
+        let script = script(program, name, ledger) + main;
         // Writing to a `String` cannot fail.
-        let _ = write!(text, "\n[tools.{}]\ncommand = [\"/bin/sh\", \"-c\", '''\n{script}''']\n", program.name);
+        let _ = write!(text, "\n[tools.{}]\ncommand = [\"/bin/sh\", \"-c\", '''\n{script}''']\n{key}", program.name);
     }
     text
 }
 
-/// A shell script that appends lines to the ledger while it runs. It behaves like the simulator's programs.
+/// Defines the shell function `attempt`, which reads `args`, appends lines to the ledger while it runs, and sets
+/// `result`. It behaves like the simulator's programs.
 fn script(program: &Program, forager: &str, ledger: &str) -> String {
     let again = if program.requests_retry {
-        "if [ \"$ANTFARM_ATTEMPT\" = 1 ]; then mark end ',\"exit\":75'; exit 75; fi\n"
+        "if [ \"$ANTFARM_ATTEMPT\" = 1 ]; then mark end ',\"exit\":75'; return 75; fi\n"
     } else {
         ""
     };
@@ -98,29 +105,46 @@ fn script(program: &Program, forager: &str, ledger: &str) -> String {
     };
     format!(
         r#"mark() {{ printf '{{"event":"%s","graph":"%s","node":"%s","index":%s,"fence":%s,"epoch":%s,"forager":"{forager}","at":%s%s}}\n' "$1" "$ANTFARM_GRAPH" "$ANTFARM_NODE" "${{ANTFARM_ARRAY_INDEX:-0}}" "$ANTFARM_FENCE" "$ANTFARM_EPOCH" "${{3:-$(date +%s%3N)}}" "$2" >> "{ledger}"; }}
+attempt() {{
+invocation= result= list=
 {started}{READ_STEP}
 mark start "$invocation" "$started"
 left={ticks}; while [ "$left" -gt 0 ]; do sleep 0.1; mark tick ''; left=$((left - 1)); done
 {again}{END_STEP}
 mark end ''
-printf '{{"fence":%s%s}}' "$ANTFARM_FENCE" "$result"
+result="{{\"fence\":$ANTFARM_FENCE$result}}"
+}}
 "#,
         ticks = program.ticks,
     )
 }
 
+const PROGRAM_MAIN: &str = "read -r args; attempt && printf %s \"$result\"\n";
+
+/// Runs each attempt in the worker's own process, so that only the worker's death stops its ledger lines.
+const WORKER_MAIN: &str = r#"echo '{"ready":true}' >&4
+while read -r request <&3; do
+  args=${request#*'"args":'}; args=${args%',"dir":'*}; variables=${request##*'"env":'}
+  for name in GRAPH NODE ARRAY_INDEX ATTEMPT FENCE EPOCH IDEMPOTENCY_KEY; do
+    case $variables in *"ANTFARM_$name"*) value=${variables#*"ANTFARM_$name"'":"'};; *) value=;; esac
+    value=${value%%'"'*}; eval "ANTFARM_$name=\$value"
+  done
+  if attempt; then reply="\"result\":$result"; else reply="\"error\":\"exit code $?\",\"status\":$?"; fi
+  printf '%s,%s}\n' "${request%%,*}" "$reply" >&4
+done
+"#;
+
 /// Shell code that sets `invocation` and `failing` if the program is a [step](crate::history::Step) of a workflow. The
 /// step's arguments can contain those of earlier steps, but JSON keys are sorted, so the first `failing_attempts`
 /// belongs to this step.
-const READ_STEP: &str = r#"read -r args
-case $args in *'"failing_attempts":'*)
+const READ_STEP: &str = r#"case $args in *'"failing_attempts":'*)
   invocation=",\"invocation\":{\"args\":$args,\"idempotency_key\":\"$ANTFARM_IDEMPOTENCY_KEY\"}"
   failing=${args#*'"failing_attempts":'}; failing=${failing%%[!0-9]*}
 esac"#;
 
 /// Shell code that ends a workflow step: it fails the attempt if `failing` requires that, and otherwise sets `result`.
 const END_STEP: &str = r#"if [ -n "$invocation" ]; then
-  if [ $((${ANTFARM_ARRAY_INDEX:-0} % 2)) = 0 ] && [ "$ANTFARM_ATTEMPT" -le "$failing" ]; then mark end ',"exit":1'; exit 1; fi
+  if [ $((${ANTFARM_ARRAY_INDEX:-0} % 2)) = 0 ] && [ "$ANTFARM_ATTEMPT" -le "$failing" ]; then mark end ',"exit":1'; return 1; fi
   set -- a "$ANTFARM_FENCE" a b a "$ANTFARM_FENCE" a b; shift $((ANTFARM_FENCE / 5 % 4))
   left=$((ANTFARM_FENCE % 5)); while [ $left -gt 0 ]; do list="$list${list:+,}\"$1\""; shift; left=$((left - 1)); done
   result=",\"args\":$args,\"list\":[$list]"

@@ -117,8 +117,12 @@ async fn lock(disk: &dyn Disk, path: &Path) -> Result<Box<dyn DiskLock>, Storage
 /// The instance's highest fence in the ledger, if it exceeds the job's own. Malformed lines are ignored.
 fn higher_fence(ledger: &[u8], job: &Job) -> Option<u64> {
     let assign = &job.assign;
-    let lines = ledger.split(|byte| *byte == b'\n');
-    let written = lines.filter_map(|line| serde_json::from_slice::<FencedLine<'_>>(line).ok());
+    let text = str::from_utf8(ledger).map_or_else(|_| String::from_utf8_lossy(ledger), Into::into);
+    let (graph, index) = (format!("\"{}\"", assign.work.graph_id), assign.attempt.index.to_string());
+    // Searching is much cheaper than parsing. Only an escape can hide the graph's id.
+    let has_escapes = text.contains('\\');
+    let lines = text.lines().filter(|line| (has_escapes || line.contains(&graph)) && line.contains(&index));
+    let written = lines.filter_map(|line| serde_json::from_str::<FencedLine<'_>>(line).ok());
     let same = written.filter(|line| {
         line.graph == assign.work.graph_id.as_str()
             && line.node == assign.work.node_id.as_str()

@@ -28,7 +28,7 @@ pub(crate) use event_log::Event;
 pub(crate) use evidence::{Evidence, Op, Outcome, Success};
 pub(crate) use files::{FileSet, ObjectEvent};
 pub(crate) use flow::{Action, Condition, GraphFlow, RESULT_NODE, StepFlow, is_within, name_in, path_of};
-pub(crate) use graph::{GraphSpec, NodeSpec, Tool};
+pub(crate) use graph::{GraphSpec, NodeSpec, RunMode, Tool};
 pub(crate) use ledger::{Invocation, Line, LineKind};
 pub(crate) use record::{
     Call, FaultKind, ForagerSeen, Goal, GraphShown, Phase, Plan, QueenStatus, Record, Verdict as DecidedVerdict, What,

@@ -5,6 +5,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 
 use crate::work::files::output_directory;
+use crate::work::{FILE_PROGRAMS, PROGRAMS};
 
 /// A task graph.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -41,6 +42,17 @@ pub(crate) struct NodeSpec {
     pub(crate) zone: Option<String>,
     #[serde(default, skip_serializing_if = "Resources::is_empty")]
     pub(crate) resources: Resources,
+    /// If set, the node starts its tool's program with `run`, and states the classes itself.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) run: Option<RunMode>,
+}
+
+/// How a node with `run` starts its program.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum RunMode {
+    PerAttempt,
+    Persistent,
 }
 
 /// The tool that a node runs.
@@ -139,7 +151,10 @@ impl GraphSpec {
     /// The JSON document to submit. `ledger` is the path that `append` nodes write to.
     pub(crate) fn document(&self, ledger: &str) -> Value {
         let nodes = self.nodes.iter().map(|node| {
-            let mut document = json!({"tool": node.tool.name(), "args": node.tool.args(ledger)});
+            let mut document = match node.run {
+                Some(mode) => run_node(&node.tool, mode),
+                None => json!({"tool": node.tool.name(), "args": node.tool.args(ledger)}),
+            };
             if let Some(count) = node.count {
                 document["array"] = json!({"count": count});
             }
@@ -182,6 +197,18 @@ impl GraphSpec {
     }
 }
 
+/// A node that has the fields of the program's manifest.
+fn run_node(tool: &Tool, mode: RunMode) -> Value {
+    let program = PROGRAMS.iter().chain(&FILE_PROGRAMS).find(|program| program.name == tool.name());
+    let mut node = program.expect("the tool is a program without limits").manifest();
+    node["run"] = tool.name().into();
+    match mode {
+        RunMode::PerAttempt => node["output"] = "json".into(),
+        RunMode::Persistent => node["persistent"] = true.into(),
+    }
+    node
+}
+
 impl NodeSpec {
     /// A node with one instance and no time constraints.
     pub(crate) fn new(id: &str, tool: Tool, after: &[&str]) -> Self {
@@ -195,6 +222,7 @@ impl NodeSpec {
             not_before_ms: None,
             zone: None,
             resources: Resources::default(),
+            run: None,
         }
     }
 

@@ -48,6 +48,7 @@ pub(super) fn add_to(mut plan: Plan) -> Plan {
 
 /// Configures a forager with the revision for its `turn`, and passes that revision to each of its programs.
 pub(super) fn configure_forager(config: &mut ForagerConfig, options: &mut ForagerOptions, turn: u32) {
+    options.allow_shell = true;
     let revision = turn % REVISIONS;
     let amounts = capacity(config.name.as_str(), revision);
     if !amounts.is_empty() {

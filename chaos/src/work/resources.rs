@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 
 use super::limits;
 use super::workflows::choose;
-use crate::history::{Action, GraphSpec, NodeSpec, Tool, Workflow};
+use crate::history::{Action, GraphSpec, NodeSpec, RunMode, Tool, Workflow};
 use crate::random::Random;
 
 /// The number of revisions of a forager's `[resources]`.
@@ -60,11 +60,16 @@ pub(crate) fn request(random: &mut Random) -> Resources {
     })
 }
 
-/// A graph with requests: one with limits and labels, or one with tools of any effect class.
+/// A graph with requests: one with limits and labels, or one with tools and a `run` node of any effect class.
 pub(crate) fn graph(id: String, has_limits: bool, random: &mut Random) -> GraphSpec {
     let mut graph = if has_limits { limits::graph(id, random) } else { mixed(id, random) };
     for node in &mut graph.nodes {
         node.resources = request(random);
+    }
+    if !has_limits {
+        let tool = choose(&[Tool::Work, Tool::Compute, Tool::Pay, Tool::PayTwice], random);
+        let run = Some(choose(&[RunMode::PerAttempt, RunMode::Persistent], random));
+        graph.nodes.push(NodeSpec { run, count: Some(3), ..NodeSpec::new("submitted", tool, &[]) });
     }
     graph
 }

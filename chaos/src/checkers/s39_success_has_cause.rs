@@ -7,7 +7,7 @@ use serde_json::Value;
 
 use super::Violation;
 use super::runs::{Run, check_each};
-use crate::history::{DecidedVerdict, Evidence, Line, LineKind, Step, Tool};
+use crate::history::{Call, DecidedVerdict, Evidence, Line, LineKind, Step, Tool};
 
 const PROPERTY: &str = "S39 a success has a cause";
 
@@ -60,13 +60,31 @@ fn check_events<'a>(evidence: &'a Evidence, causes: &Causes<'a>) -> anyhow::Resu
         if may_be_empty || !evidence.tool(graph, node).is_some_and(Tool::writes_ledger) {
             continue;
         }
-        let is_cause = |fence| fence <= index && evidence.run_at(graph, fence) == evidence.run_at(graph, index);
+        let run = evidence.run_at(graph, index);
+        let is_cause = |fence| {
+            fence <= index
+                && (evidence.run_at(graph, fence) == run
+                    || is_new_placeholder(evidence, (graph, node, instance, fence), run))
+        };
         ensure!(
             causes.fences(graph, node, instance).any(is_cause),
             "{graph}/{node}[{instance}] succeeded at index {index} without an effect or a decision"
         );
     }
     Ok(())
+}
+
+/// Whether the attempt stands for a lost cluster's work in a child that `run` started. Its fence is older than the run,
+/// so the first decision about it must follow the request for the run.
+fn is_new_placeholder(evidence: &Evidence, attempt @ (id, node, ..): Attempt<'_>, run: usize) -> bool {
+    let first = evidence.decisions().find(|it| (it.graph, it.node, it.index, it.fence) == attempt);
+    let retry = evidence
+        .ops
+        .iter()
+        .find(|op| matches!(&op.call, Call::Retry { graph, run: ended, .. } if graph == id && *ended as usize == run));
+    node.contains('.')
+        && evidence.restores().next().is_some()
+        && first.zip(retry).is_some_and(|(first, retry)| first.invoked > retry.invoked)
 }
 
 /// Checks that each success in the final reads has a cause. This covers successes whose events no reader received.

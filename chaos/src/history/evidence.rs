@@ -132,7 +132,16 @@ impl Evidence {
             let Call::Decide { graph, node, index, fence, verdict } = &op.call else { return None };
             let is_whole = !node.contains('[');
             let (node, is_refused) = (node.split('[').next()?, matches!(op.returned, Some((_, Outcome::Fail { .. }))));
-            Some(Decision { graph, node, index: *index, fence: *fence, verdict: *verdict, is_whole, is_refused })
+            Some(Decision {
+                graph,
+                node,
+                index: *index,
+                fence: *fence,
+                verdict: *verdict,
+                is_whole,
+                is_refused,
+                invoked: op.invoked,
+            })
         })
     }
 
@@ -205,6 +214,8 @@ pub(crate) struct Decision<'a> {
     /// whose list is still unknown.
     pub(crate) is_whole: bool,
     pub(crate) is_refused: bool,
+    /// The position of the request in the history.
+    pub(crate) invoked: usize,
 }
 
 /// The specs of all scheduled graphs that the history mentions, each a copy of its schedule's template.

@@ -115,6 +115,14 @@ impl State {
             decided: None,
         }
     }
+
+    /// The placeholder for a new child. A retry can replace the child with one for another item, so each run has its own
+    /// fence, and a late decision about the earlier child is refused.
+    fn unknown_child_attempt(&self, graph: GraphNo) -> Option<ClosedAttempt> {
+        let of_run = self.predecessor()?.first_lost.0.saturating_add(self.graph(graph)?.run.into());
+        let fence = Fence(of_run.min(self.restore_base()?).saturating_sub(1));
+        Some(ClosedAttempt { fence, ..self.unknown_attempt() })
+    }
 }
 
 /// Moves unfinished irrevocable instances to `needs_decision`. The caller must rebuild the indexes.
@@ -148,9 +156,10 @@ impl Step<'_> {
     /// have started the same child after the backup.
     pub(super) fn require_child_decisions(&mut self, graph: GraphNo, child: u32) {
         let Some(shape) = self.shape(graph).filter(|_| self.is_restored(graph)) else { return };
-        let (Some(child), Some(predecessor)) = (shape.child(child), self.state.predecessor()) else { return };
-        let (unknown, fence) =
-            (ClosedAttempt { fence: predecessor.first_lost, ..self.state.unknown_attempt() }, self.fence());
+        let (Some(child), Some(unknown)) = (shape.child(child), self.state.unknown_child_attempt(graph)) else {
+            return;
+        };
+        let fence = self.fence();
         for node in child.nodes().filter(|node| shape.is_irrevocable(*node)) {
             let Some(record) = self.graph_mut(graph) else { return };
             require_decisions(record, std::iter::once(node), &unknown);

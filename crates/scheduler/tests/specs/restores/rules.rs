@@ -300,10 +300,14 @@ fn restored_and_evaluated(nodes: &str, before: impl Fn(&mut Cluster)) -> (Cluste
     before(&mut cluster);
     assert!(!cluster.state.has_evaluations(), "it is paused");
     resume(&mut cluster);
+    evaluate(&mut cluster);
+    (old, cluster, forager)
+}
+
+fn evaluate(cluster: &mut Cluster) {
     let done = cluster.state.evaluations(G, true).run(&antfarm_model::Limits::default());
     cluster.apply(done.into_iter().map(|one| Command::Flow(Box::new(one.command))).collect());
-    reload(&mut cluster);
-    (old, cluster, forager)
+    reload(cluster);
 }
 
 #[test]
@@ -316,6 +320,21 @@ fn an_irrevocable_node_needs_a_decision_if_its_child_starts_only_after_the_resto
         Err(Refusal::UnknownAttempt),
         "its number may have been another's"
     );
+    decide_item(&mut cluster, "sub.pay", 0, RETRY);
+    cluster.run_all("1");
+    assert_eq!(graph_state(&cluster), GraphState::Succeeded);
+}
+
+#[test]
+fn a_late_decision_does_not_settle_the_child_that_a_retry_has_started() {
+    let (_, mut cluster, _) = restored_and_evaluated("sub: {graph: {nodes: {pay: {tool: pay}}}}", |_| {});
+    let fence = cluster.instance(cluster.id("g", "sub.pay")).closed.last().expect("it has a placeholder").fence;
+    decide_item(&mut cluster, "sub.pay", 0, succeed("1"));
+    let retry = Retry { graph: G, run: 1, from: Some(cluster.id("g", "sub").node), repeat_irrevocable: true };
+    cluster.apply_one(Command::RetryGraph(retry)).expect("it has finished");
+    evaluate(&mut cluster);
+    let late = AttemptId { instance: cluster.id("g", "sub.pay"), fence };
+    assert_eq!(cluster.decide(late, succeed("1")), Err(Refusal::WrongFence));
     decide_item(&mut cluster, "sub.pay", 0, RETRY);
     cluster.run_all("1");
     assert_eq!(graph_state(&cluster), GraphState::Succeeded);

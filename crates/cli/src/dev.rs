@@ -51,6 +51,7 @@ use scheduling::{SchedulingArgs, check_requires};
 /// With --exec, it submits the graphs, waits for them, prints a summary and stops the cluster.
 #[derive(Debug, Args)]
 #[command(after_long_help = include_str!("help/dev.txt"))]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent flags")]
 pub(crate) struct Dev {
     /// Number of queens
     #[arg(long, value_name = "N", default_value_t = 3, value_parser = clap::value_parser!(u16).range(1..=9))]

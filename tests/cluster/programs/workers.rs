@@ -78,3 +78,20 @@ fn a_worker_serves_one_bundle_across_a_reload_and_a_crash_until_a_timeout_kills_
     run("f", "one", ("true", "10m"), 1);
     assert_ne!(worker("g", "one"), first);
 }
+
+#[test]
+fn prefetched_attempts_have_their_own_variables_and_a_worker_takes_arguments_over_a_mebibyte() {
+    let cluster = Cluster::spec().foragers(1).slots(1).forager_settings("allow_shell = true\nprefetch = 32").start();
+    let reply = |result: &str| {
+        let each = format!(r#"printf '%s,"result":%s}}\n' "$(printf %.32s "$r" | cut -d, -f1)" "{result}" >&4"#);
+        format!(r#"echo '{{"ready":true}}' >&4; while read -r r <&3; do {each}; done"#)
+    };
+    cluster.submit(&json!({"id": "g", "nodes": {
+        "each": {"run": reply("$r"), "persistent": true, "array": {"count": 20}, "args": "x".repeat(55_000)},
+        "size": {"run": reply("${#r}"), "persistent": true, "args": {"$ref": "each"}},
+    }}));
+    cluster.wait_for_success("g", GRAPH_TIMEOUT);
+    let result = |node: &str| cluster.antfarm(&["node", "show", node, "--json"]).exits(0).json()["result"].take();
+    assert_eq!(result("g/each[19]")["env"]["ANTFARM_ARRAY_INDEX"], "19");
+    assert!(result("g/size").as_u64() > Some(20 * 55_000));
+}

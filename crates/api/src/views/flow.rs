@@ -93,6 +93,7 @@ pub struct ListedGraphPage {
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema))]
 #[non_exhaustive]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent JSON fields")]
 pub struct NodeFlow {
     /// The node's `description`.
     #[serde(default, skip_serializing_if = "is_default")]

@@ -92,6 +92,8 @@ builtin_tools = true
 # allow_shell = true
 # Working directory of those commands, unless they have files, inputs or outputs. Unset gives each attempt an empty one.
 # shell_cwd = "/srv/jobs"
+# Let those commands install dependencies, such as Python packages, into the data directory. (default false)
+# allow_install = true
 # Directories below which the built-in `append` may write. Unset means none with [tls], and all without.
 # append_dirs = ["/var/lib/antfarm/ledgers"]
 # How programs are kept within their requests: "cgroup", "watch" or "none". Unset uses a cgroup if one was delegated.
@@ -103,6 +105,13 @@ builtin_tools = true
 # memory = "14GiB"
 # A count, or a list of ids.
 # gpus = [0, 1]
+
+# Persistent workers.
+# [workers]
+# How long one may be idle. (default "5m")
+# idle_timeout = "1h"
+# How many attempts one runs. (default 100000)
+# max_attempts = 1000
 
 # Attempt logs.
 # [logs]
@@ -159,6 +168,8 @@ builtin_tools = true
 # cwd = "/srv/data"
 # Give the program the graph's files and the node's inputs, and store its outputs. Excludes `cwd`. (default false)
 # allow_files = true
+# Keep the program alive as a worker that takes many attempts. Excludes `argv` and `output`. (default false)
+# persistent = true
 # Environment variables, and those whose values are read from files and masked in all output.
 # env = { TZ = "UTC" }
 # secret_env = { API_TOKEN = "/etc/antfarm/api-token" }

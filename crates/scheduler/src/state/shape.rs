@@ -119,7 +119,17 @@ impl Shape {
         self.owner(node).map_or((&self.root, node.0 as usize), |child| (&child.part, child.part.row(node)))
     }
 
+    /// Each assignment calls this dozens of times, so the lookup of a submitted node is kept small enough to inline.
+    #[inline]
     fn kind(&self, node: NodeNo) -> &Kind {
+        self.root
+            .kind_of
+            .get(node.0 as usize)
+            .map_or_else(|| self.kind_in_child(node), |kind| &self.root.kinds[*kind as usize])
+    }
+
+    #[inline(never)]
+    fn kind_in_child(&self, node: NodeNo) -> &Kind {
         static ABSENT: LazyLock<Kind> = LazyLock::new(Kind::absent);
         let (part, row) = self.locate(node);
         part.kind_of.get(row).map_or_else(|| &*ABSENT, |kind| &part.kinds[*kind as usize])
@@ -242,15 +252,20 @@ impl Shape {
 
     /// The position of an instance among all instances of the graph; `None` if there is no such instance.
     pub(crate) fn position(&self, node: NodeNo, index: u32) -> Option<usize> {
-        let (part, row) = self.locate(node);
-        (index < self.instances(node)).then(|| part.first_instance[row] as usize + index as usize)
+        self.all_positions(node).nth(index as usize)
     }
 
     /// The positions of a range of existing instances; see [`Shape::position`].
     pub(crate) fn positions(&self, instances: &Instances) -> Option<Range<usize>> {
         let end = instances.start.checked_add(instances.len)?;
-        let start = self.position(instances.node, instances.start)?;
-        (instances.len > 0 && end <= self.instances(instances.node)).then_some(start..start + instances.len as usize)
+        let all = self.all_positions(instances.node);
+        (instances.len > 0 && end as usize <= all.len())
+            .then(|| all.start + instances.start as usize..all.start + end as usize)
+    }
+
+    fn all_positions(&self, node: NodeNo) -> Range<usize> {
+        let (part, row) = self.locate(node);
+        part.first_instance.get(row + 1).map_or(0..0, |end| part.first_instance[row] as usize..*end as usize)
     }
 
     /// The number of distinct dependencies of a node.

@@ -28,18 +28,17 @@ fn every_open_attempt_will_close(evidence: &Evidence) -> Result<(), Violation> {
 /// States of an instance that has an open attempt.
 const OPEN: [&str; 2] = ["assigned", "running"];
 
-/// Checks that no instance is assigned or running when its graph finishes. Skips a graph with gaps in its events.
-/// Unstarted instances are ignored, because they end with their stopped graph and have no events.
+/// Checks that no instance is assigned or running when its graph finishes. Skips an instance whose last event
+/// precedes a gap. Unstarted instances are ignored, because they end with their stopped graph and have no events.
 fn nothing_runs_in_a_finished_graph(evidence: &Evidence) -> Result<(), Violation> {
-    let begun = evidence.log.beginnings();
-    let mut open: BTreeMap<(&str, &str, u32), &str> = BTreeMap::new();
+    let mut open: BTreeMap<(&str, &str, u32), (&str, u64)> = BTreeMap::new();
     for (index, events) in &evidence.log.entries {
         for event in events {
             let Some(graph) = event.graph.as_deref() else { continue };
-            let is_seen = begun.get(graph).is_some_and(|first| evidence.log.coverage.has_all(*first, *index));
-            if event.r#type == "graph" && event.finished == Some(true) && is_seen {
-                let first_open = open.range((graph, "", 0)..).next();
-                if let Some(((_, node, instance), state)) = first_open.filter(|((of, ..), _)| *of == graph) {
+            if event.r#type == "graph" && event.finished == Some(true) {
+                let mut of_graph = open.range((graph, "", 0)..).take_while(|((of, ..), _)| *of == graph);
+                let still_open = of_graph.find(|(_, (_, since))| evidence.log.coverage.has_all(*since, *index));
+                if let Some(((_, node, instance), (state, _))) = still_open {
                     let what = format!("graph {graph} ended at index {index}, and its {node}[{instance}] is {state}");
                     return Err(Violation::new(PROPERTY, what));
                 }
@@ -47,7 +46,7 @@ fn nothing_runs_in_a_finished_graph(evidence: &Evidence) -> Result<(), Violation
             let (Some(node), Some(state)) = (event.node.as_deref(), event.state.as_deref()) else { continue };
             for instance in event.instances() {
                 if OPEN.contains(&state) {
-                    open.insert((graph, node, instance), state);
+                    open.insert((graph, node, instance), (state, *index));
                 } else {
                     open.remove(&(graph, node, instance));
                 }

@@ -2,11 +2,12 @@
 
 use std::time::Duration;
 
+use antfarm_client::ClientError;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::time::{sleep, timeout};
 
 use super::Injection;
-use crate::history::{HostileEnd, What};
+use crate::history::{Call, HostileEnd, What};
 use crate::random::Random;
 use crate::sim::harness::{HTTP_PORT, RAFT_PORT, TIMEOUT};
 use crate::sim::network::Host;
@@ -54,6 +55,12 @@ impl Injection {
     /// Replays the first bytes of an earlier connection on a new one.
     pub(super) async fn replay(&self) -> Option<String> {
         let (to, bytes) = self.harness.fabric.recent_connection()?;
+        for call in unkeyed_cancels(&bytes) {
+            let queen = self.harness.queen_ids().into_iter().find(|id| Host(*id).address(HTTP_PORT) == to).unwrap_or(1);
+            let mut records = self.harness.collector.writer(format!("replay-{}", self.fault.number));
+            let unknown = async { Err(ClientError::OutcomeUnknown("the response is not read".to_owned())) };
+            self.harness.record(&mut records, queen, &call, unknown).await;
+        }
         self.send_bytes(&to, &bytes).await?;
         Some(format!("{} bytes were replayed to {to}", bytes.len()))
     }
@@ -75,5 +82,29 @@ impl Injection {
     pub(super) async fn transfer(&self) -> Option<String> {
         let to = self.harness.client(&self.harness.queen_ids(), TIMEOUT).transfer(None).await.ok()?;
         Some(format!("queen-{to} took over"))
+    }
+}
+
+/// The cancellations without an idempotency key, as below feature level 3. A queen cannot tell a copy from a new request,
+/// so the history must have it as one.
+fn unkeyed_cancels(bytes: &[u8]) -> Vec<Call> {
+    let text = String::from_utf8_lossy(bytes);
+    let cancel = |request: &str| {
+        let (head, _) = request.split_once("\r\n\r\n")?;
+        let (graph, _) = head.split_once("/cancel HTTP/")?;
+        (!head.to_ascii_lowercase().contains("idempotency-key")).then(|| Call::Cancel { graph: graph.to_owned() })
+    };
+    text.split("POST /v1/graphs/").skip(1).filter_map(cancel).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_replayed_cancellation_without_a_key_counts_as_a_new_request() {
+        let bytes = b"POST /v1/graphs/a/cancel HTTP/1.1\r\nidempotency-key: k\r\n\r\n{}\
+            POST /v1/graphs/b/retry HTTP/1.1\r\n\r\n{}POST /v1/graphs/c/cancel HTTP/1.1\r\n\r\n{}";
+        assert!(matches!(&unkeyed_cancels(bytes)[..], [Call::Cancel { graph }] if graph == "c"));
     }
 }

@@ -76,6 +76,7 @@ async fn a_cancellation_kills_the_whole_worker_even_before_it_is_ready() {
         assert_eq!(farm.end().await, "cancelled");
         assert!(!is_alive(worker) && !farm.has_spawned_processes().await && is_alive(other));
     }
+    assert!(farm.log(farm.fence).await.contains("stopped before its first request"));
 }
 
 #[tokio::test]

@@ -23,6 +23,10 @@ use crate::process::WorkerTree;
 /// How long a worker may take to exit after a pipe was closed before it gets SIGTERM, and again before SIGKILL.
 const EXIT_GRACE: Duration = Duration::from_millis(500);
 
+/// Ends the log of an attempt that was stopped during its worker's start. A timeout's message cannot name that cause.
+const NEVER_READY: &[u8] = b"antfarm: the worker was stopped before its first request; \
+    it must write {\"ready\":true} to descriptor 4, and then read descriptor 3\n";
+
 /// The state of the exchange with one worker. It outlives [`serve`](Self::serve), which is dropped at the worker's exit.
 pub(super) struct Session<'a> {
     context: &'a Context,
@@ -188,6 +192,9 @@ impl<'a> Session<'a> {
                 None => ExitReport::without_output(outcome::of_exit(exit, was_killed, is_delivered), stopped),
             }
         });
+        if !is_delivered && report.stopped.is_some() {
+            call.log.send_modify(|log| log.push(NEVER_READY));
+        }
         let measurement = self.usage.at_exit(usage, self.context.env.monotonic());
         ExitReport { log: call.log.borrow().end(), ..report }.measured(measurement)
     }

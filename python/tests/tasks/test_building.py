@@ -52,6 +52,8 @@ def test_a_value_that_cannot_travel_names_its_argument(value, message):
     [
         (lambda: 1 if add(1) else 0, GraphError, "<result of add> has no value .*if_="),
         (lambda: 0 < add(1) < 5, GraphError, "combine conditions with &"),
+        (lambda: same.options(if_=lambda x: x is not None).map([1]), GraphError, "the constant True"),
+        (lambda: same.options(if_=(add(1) > 1) | (add(1) is None))(1), GraphError, "the constant False"),
         (lambda: add(1) + 1, GraphError, "pass it to a task"),
         (lambda: f"{add(1)}", GraphError, "pass it to a task"),
         (lambda: list(same([1])), GraphError, "map"),

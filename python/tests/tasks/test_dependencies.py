@@ -9,6 +9,9 @@ import pytest
 from clusters import wait_until
 from scripts import command, python, worker, write
 
+from antfarm import GraphError
+from antfarm.tasks.submit.dependencies import resolve
+
 SCRIPT = """
 import sys
 from antfarm import Graph, task
@@ -117,3 +120,28 @@ def test_a_lock_file_fixes_the_versions(project, tmp_path, locking, named):
     python("main.py", "save", *named)
     with worker(tmp_path / "g.files") as call:
         assert call("main:version") == {"result": 1}
+
+
+@pytest.mark.parametrize(
+    ("file", "content", "message"),
+    [
+        ("a.py", b"# /// script \n# dependencies = []\n# ///\n", "malformed"),
+        ("a.py", b"# /// script\n\n# dependencies = []\n# ///\n", "malformed"),
+        ("a.py", b"#/// script\n# dependencies = []\n", "malformed"),
+        ("a.py", b"# /// script\n# dependecies = []\n# ///\n", "the key 'dependecies'"),
+        ("r.txt", b"leaf # caf\xe9\n", "r.txt: invalid text at byte 10"),
+        ("r.txt", b"leaf\n-r base.txt\n", "'-r base.txt' names a file"),
+        ("r.txt", b"./leaf.whl\n", "names a file"),
+    ],
+)
+def test_dependencies_that_would_be_lost_are_refused(tmp_path, file, content, message):
+    path = tmp_path / file
+    path.write_bytes(content)
+    with pytest.raises(GraphError, match=message):
+        resolve(None if path.suffix == ".py" else path, [path])
+
+
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16"])
+def test_requirements_from_windows_are_read(tmp_path, encoding):
+    (tmp_path / "r.txt").write_bytes("leaf==1\r\ntwig\r\n".encode(encoding))
+    assert resolve(tmp_path / "r.txt", []).text == "leaf==1\ntwig"

@@ -75,7 +75,7 @@ def test_attempts_share_workers_but_not_keys():
 def test_conditions_skip_branches_and_filter_items():
     with Graph("conditions") as graph:
         two, mode = add(1), graph.param("x", "{{ x }}")
-        conditions = [(two > 1) & (mode == "{{ x }}"), (two < 1) | ~two, "results.add == 2", False]
+        conditions = [(two > 1) & (mode == "{{ x }}"), (two < 1) | ~two, "results.add == 2", "false"]
         branches = [same.options(if_=condition)(1) for condition in conditions]
         joined = same.options(when="none_failed")(branches)
         true = same.options(if_=lambda item: item).map([0, 0.0, "", [], {}, False, None, "a", [0], two])

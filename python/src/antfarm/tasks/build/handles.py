@@ -99,7 +99,12 @@ def truth(value: Any) -> Condition:
     """The condition that the value is true by Python's rules."""
     if isinstance(value, Handle):
         return Condition('(!({} in [false, null, 0, "", [], {{}}]))', (value,))
-    return value if isinstance(value, Condition) else Condition("{}", (bool(value),))
+    if not isinstance(value, Condition):
+        raise GraphError(
+            f"the condition is the constant {value!r:.60}. Python decides `is` and isinstance() before a handle has a "
+            'value, so compare with == or !=. For a constant, write if_="true" or if_="false"'
+        )
+    return value
 
 
 class Handle(Deferred):

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import codecs
 import json
 import re
 import shutil
@@ -23,6 +24,8 @@ OWN_NAME = "antfarm-scheduler"
 OWN_REQUIREMENT = re.compile(r"\s*antfarm[-_.]scheduler(?![\w.-])", re.IGNORECASE)
 SUPPORTED_PYTHON = ">=3.10"
 EXPORT_TIMEOUT_S = 120
+METADATA_KEYS = ("dependencies", "requires-python", "tool")
+LOCAL_REFERENCE = re.compile(r"\s*(?:(?:-[rc]|--requirement|--constraint)(?![\s=]*\w+://)|\.)")
 
 
 class Installation(NamedTuple):
@@ -52,8 +55,15 @@ def read_block(script: Path) -> dict[str, Any]:
     text = script.read_text(encoding="utf-8-sig", errors="replace")
     block = re.search(r"^# /// script\n((?:#.*\n)*?)# ///$", text, re.MULTILINE)
     if not block:
+        if re.search(r"^#\s*///\s*script\s*$", text, re.MULTILINE):
+            raise GraphError(
+                f"{script}: the PEP 723 block is malformed. Its first line must be exactly `# /// script` and its last "
+                "`# ///`, without trailing spaces, and each line between them must start with #"
+            )
         return {}
     metadata: dict[str, Any] = {"dependencies": []} | parse(re.sub(r"(?m)^# ?", "", block[1]), script)
+    if unknown := sorted(metadata.keys() - METADATA_KEYS):
+        raise GraphError(f"{script}: the PEP 723 block has the key {unknown[0]!r}; use {', '.join(METADATA_KEYS)}")
     if not isinstance(metadata["dependencies"], list) or not all(type(one) is str for one in metadata["dependencies"]):
         raise GraphError(f"{script}: dependencies must be a list of strings")
     return metadata
@@ -76,17 +86,28 @@ def from_lock_file(path: Path) -> Installation:
     if path.name == "uv.lock" or path.name.endswith(".py.lock"):
         text = export(path)
     elif path.match("pylock*.toml"):
-        text = path.read_text(encoding="utf-8")
+        text = read_text(path)
     elif path.suffix in (".txt", ".in") or path.match("requirements*.lock"):
-        lines = path.read_text(encoding="utf-8-sig").replace("\\\n", " ").splitlines()
+        lines = read_text(path).replace("\\\n", " ").splitlines()
         # Editable packages are local, so their source is in the bundle.
         kept = [line for line in lines if not OWN_REQUIREMENT.match(line) and not line.startswith("-e .")]
+        if local := next(filter(LOCAL_REFERENCE.match, kept), None):
+            raise GraphError(f"{path}: {local!r} names a file that foragers do not have; list its packages instead")
         return Installation("requirements.txt", "\n".join(kept), SUPPORTED_PYTHON)
     else:
         raise GraphError(f"dependencies: {path} is not uv.lock, SCRIPT.py.lock, pylock.toml or a requirements.txt")
     lock = parse(text, path)
     lock["packages"] = [one for one in lock.get("packages", []) if one["name"] != OWN_NAME and "directory" not in one]
     return Installation("pylock.toml", to_toml(lock), python_of(lock))
+
+
+def read_text(path: Path) -> str:
+    """Accepts UTF-16 too, which is what a redirection writes in Windows PowerShell."""
+    is_utf_16 = path.read_bytes().startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE))
+    try:
+        return path.read_text(encoding="utf-16" if is_utf_16 else "utf-8-sig")
+    except UnicodeDecodeError as error:
+        raise GraphError(f"{path}: invalid text at byte {error.start}; save the file as UTF-8") from None
 
 
 def export(lock: Path) -> str:

@@ -139,8 +139,8 @@ fn check_log_order(evidence: &Evidence) -> Result<(), Violation> {
 
 #[cfg(test)]
 mod tests {
-    use crate::checkers::sample::{assert_violates, change, sample_with};
-    use crate::history::{Call, Event, Evidence, GraphSpec, NodeSpec, Record, Tool, What};
+    use crate::checkers::sample::{assert_violates, change, sample_with, watched};
+    use crate::history::{Call, Event, GraphSpec, NodeSpec, Tool, What};
 
     #[test]
     fn a_retry_after_a_gap_in_the_events_may_use_a_result_from_the_gap() {
@@ -157,9 +157,8 @@ mod tests {
                 call: Call::Retry { graph: "g".into(), run: 1, from: None, confirmed: false },
             },
         ];
-        let records = history.map(|what| Record { at_us: 0, by: "watch-1".into(), seq: 0, what });
-        assert!(super::check(&Evidence::new(records.to_vec(), Vec::new())).is_ok());
-        assert!(super::check(&Evidence::new(records[..4].to_vec(), Vec::new())).is_err());
+        assert!(super::check(&watched(history.clone())).is_ok());
+        assert!(super::check(&watched(history.into_iter().take(4))).is_err());
     }
 
     #[test]

@@ -69,8 +69,8 @@ pub(super) fn check_replicas(replicas: &[State]) -> Result<(), Violation> {
 
 #[cfg(test)]
 mod tests {
-    use crate::checkers::sample::{assert_violates, sample_with};
-    use crate::history::{AttemptName, OpenAttempt, What};
+    use crate::checkers::sample::{assert_violates, change, sample_with, watched};
+    use crate::history::{AttemptName, Event, OpenAttempt, What};
 
     #[test]
     fn an_open_attempt_that_nothing_will_close_violates_s28() {
@@ -82,6 +82,24 @@ mod tests {
                 sample.add("inside", What::Open { queen: 1, applied: 30, attempts });
             }),
         );
+    }
+
+    #[test]
+    fn an_attempt_may_have_ended_in_a_gap_before_the_start_of_a_child() {
+        let graph = |state, finished| Event {
+            r#type: "graph".into(),
+            node: None,
+            finished: Some(finished),
+            ..change("g", "", state, None)
+        };
+        let history = |resumed_after| {
+            watched([
+                What::Entry { index: 10, events: vec![change("g", "a", "running", Some(9))] },
+                What::Gap { after: 10, resumed_after },
+                What::Entry { index: 20, events: vec![graph("running", false), graph("failed", true)] },
+            ])
+        };
+        assert_eq!([15, 10].map(|resumed_after| super::check(&history(resumed_after)).is_ok()), [true, false]);
     }
 
     #[test]

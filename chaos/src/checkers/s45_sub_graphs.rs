@@ -69,11 +69,31 @@ fn check_pauses(evidence: &Evidence) -> anyhow::Result<()> {
         if event.r#type == "graph" {
             paused.insert(graph, (state == "paused").then_some(index));
         } else if let (Some(node), Some(&Some(since))) = (&event.node, paused.get(graph)) {
+            // When a suspect forager returns, its attempt repeats the event with its earlier fence.
+            let is_new = state == "assigned" && event.fence.is_none_or(|fence| fence == index);
             ensure!(
-                state != "assigned" || !evidence.log.coverage.has_all(since, index),
+                !is_new || !evidence.log.coverage.has_all(since, index),
                 "{graph}/{node} was assigned at index {index}, and its graph was paused since {since}"
             );
         }
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::checkers::sample::{change, watched};
+    use crate::history::{Event, What};
+
+    #[test]
+    fn a_paused_graph_may_repeat_an_earlier_assignment_but_gets_no_new_one() {
+        let paused = Event { r#type: "graph".into(), node: None, ..change("g", "", "paused", None) };
+        let history = |fence| {
+            watched([
+                What::Entry { index: 10, events: vec![paused.clone()] },
+                What::Entry { index: 11, events: vec![change("g", "a", "assigned", Some(fence))] },
+            ])
+        };
+        assert_eq!([9, 11].map(|fence| super::check_pauses(&history(fence)).is_ok()), [true, false]);
+    }
 }

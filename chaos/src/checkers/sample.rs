@@ -325,3 +325,9 @@ fn records_round_trip_through_json() {
         assert_eq!(&serde_json::from_str::<Record>(&line).expect("it can be read"), record, "{line}");
     }
 }
+
+/// The evidence of one event reader.
+pub(super) fn watched(history: impl IntoIterator<Item = What>) -> Evidence {
+    let records = history.into_iter().map(|what| Record { at_us: 0, by: "watch-1".into(), seq: 0, what });
+    Evidence::new(records.collect(), Vec::new())
+}

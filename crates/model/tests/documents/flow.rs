@@ -283,12 +283,24 @@ nodes:
   a: {tool: t, effects: pure, cost_class: io, persistent: true}
   b: {run: x, effects: pur, persistent: true, output: json}
   c: {graph: {nodes: {d: {run: x}}}, effects: pure}",
-        &expect![[""]],
+        &expect![[r#"
+            3:25: nodes.a.effects: applies only to a node with run; a tool has it in its manifest
+            3:43: nodes.a.cost_class: applies only to a node with run; a tool has it in its manifest
+            3:59: nodes.a.persistent: applies only to a node with run; a tool sets it next to its command
+            4:24: nodes.b.effects: must be one of pure, idempotent, guarded, irrevocable, not "pur"; did you mean "pure"?
+            4:55: nodes.b.output: does not apply to a persistent node, whose worker replies with the result
+            5:47: nodes.c.effects: does not apply to a node with graph; set it on the sub-graph's nodes"#]],
     );
-    check("{id: g, params: {e: pure}, nodes: {a: {run: x, effects: {$param: e}}}}", &expect![[""]]);
+    check(
+        "{id: g, params: {e: pure}, nodes: {a: {run: x, effects: {$param: e}}}}",
+        &expect!["1:57: nodes.a.effects: a parameter cannot set effects; parameters are only data"],
+    );
 }
 
 #[test]
 fn an_amount_in_requires_is_pointed_to_resources() {
-    check("{id: g, nodes: {a: {tool: t, requires: {gpus: 1}}}}", &expect![[""]]);
+    check(
+        "{id: g, nodes: {a: {tool: t, requires: {gpus: 1}}}}",
+        &expect!["1:47: nodes.a.requires.gpus: must be a string; to request an amount, write resources: {gpus: 1}"],
+    );
 }

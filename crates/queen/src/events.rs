@@ -6,6 +6,7 @@ mod ring;
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
 
 use antfarm_api::views::ByClass;
 use antfarm_env::Env;
@@ -23,6 +24,9 @@ use ring::{Cursor, Ring};
 
 /// Number of events added to the metrics per acquisition of the state lock. One entry can have a million events.
 const EVENTS_PER_LOCK: usize = 1_024;
+
+/// How long a scrape waits for the counters to catch up with the state.
+const COUNTING_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// A cheap handle to the events of one queen.
 #[derive(Clone)]
@@ -60,6 +64,13 @@ impl Events {
     /// The log index of the last entry whose events were buffered.
     pub(crate) fn head(&self) -> LogIndex {
         *self.0.head.borrow()
+    }
+
+    /// Waits until the metrics count the events up to `index`. They are counted after `apply`, by another task.
+    pub(crate) async fn counted(&self, index: LogIndex) {
+        let mut head = self.0.head.subscribe();
+        // After the timeout, late counters are better than none.
+        let _ = tokio::time::timeout(COUNTING_TIMEOUT, head.wait_for(|head| *head >= index)).await;
     }
 
     /// Returns a reader of the events after `index`. This queen need not have applied `index` yet.
@@ -184,7 +195,19 @@ async fn feed(events: Events, replica: Replica, mut outcomes: Outcomes, metrics:
 
 #[cfg(test)]
 mod tests {
+    use futures_util::FutureExt;
+
     use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn a_scrape_waits_until_the_applied_entries_are_counted() {
+        let events = Events::from(LogIndex(10));
+        let mut counted = Box::pin(events.counted(LogIndex(12)));
+        events.publish(LogIndex(11), Vec::new());
+        assert_eq!((&mut counted).now_or_never(), None);
+        events.publish(LogIndex(12), Vec::new());
+        assert_eq!(counted.now_or_never(), Some(()));
+    }
 
     #[tokio::test]
     async fn reading_events_that_an_installed_snapshot_skipped_returns_an_evicted_error() {

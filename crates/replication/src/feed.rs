@@ -21,6 +21,8 @@ pub(crate) struct Feed {
     epoch_base: Arc<AtomicU64>,
     /// Whether the state follows [`Rule::Repairs`], cached for the same reason.
     stores_repairs: Arc<AtomicBool>,
+    /// The index of the last applied entry that has commands. It is stored under the state lock.
+    last_with_commands: Arc<AtomicU64>,
     /// Broadcasts the outcomes to subscribers. `None` once the replica has stopped.
     outcomes: Arc<Mutex<Option<broadcast::Sender<Item>>>>,
 }
@@ -75,6 +77,7 @@ impl Feed {
             applied,
             epoch_base,
             stores_repairs: Arc::default(),
+            last_with_commands: Arc::default(),
             outcomes: Arc::new(Mutex::new(Some(outcomes))),
         }
     }
@@ -88,6 +91,7 @@ impl Feed {
     pub(crate) fn apply(&self, position: Position, entry: &Entry, drafts: &mut Drafts) -> (Arc<Outcome>, Garbage) {
         let (subjects, outcome, garbage) = self.write(|state| {
             let outcome = state.apply_drafted(position, entry, drafts);
+            self.last_with_commands.store(position.index.0, Ordering::Release);
             trace_ready(&outcome); // log under the lock, before this entry's assignments can be sent
             (Subjects::of(state, &outcome.events), outcome, state.take_garbage())
         });
@@ -144,6 +148,10 @@ impl Feed {
 
     pub(crate) fn applied(&self) -> watch::Receiver<LogIndex> {
         self.applied.subscribe()
+    }
+
+    pub(crate) fn last_with_commands(&self) -> LogIndex {
+        LogIndex(self.last_with_commands.load(Ordering::Acquire))
     }
 
     pub(crate) fn outcomes(&self) -> Outcomes {

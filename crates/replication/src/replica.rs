@@ -106,6 +106,12 @@ impl Replica {
         self.feed.outcomes()
     }
 
+    /// The last entry with commands that this process has applied. Its outcome is published, or is about to be.
+    #[doc(hidden)]
+    pub fn last_with_commands(&self) -> LogIndex {
+        self.feed.last_with_commands()
+    }
+
     /// Watches the presumed leader. This is only a hint; [`confirm_leadership`](Self::confirm_leadership) confirms
     /// leadership.
     pub fn leadership(&self) -> watch::Receiver<Leadership> {

@@ -101,6 +101,7 @@ pub(crate) async fn metrics(api: Api) -> impl IntoResponse {
     let shared = &api.shared;
     let (snapshot, indexes) = shared.replica.read(|state| (state.snapshot(), state.index_bytes()));
     let state_bytes = shared.env.blocking(move || snapshot.bytes()).await + indexes;
+    shared.events.counted(shared.replica.last_with_commands()).await;
     let text = shared.metrics.render(shared, state_bytes);
     ([(header::CONTENT_TYPE, "text/plain; version=0.0.4; charset=utf-8")], text)
 }

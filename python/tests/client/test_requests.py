@@ -19,7 +19,7 @@ def without_hedging(monkeypatch):
 
 
 def test_addresses_follow_the_rules_of_the_command_line(monkeypatch):
-    assert Client("https://a/farm/, [::1]:2").servers == ("https://a:443/farm", "https://[::1]:2")
+    assert Client("https://a/antfarm/, [::1]:2").servers == ("https://a:443/antfarm", "https://[::1]:2")
     monkeypatch.setenv("ANTFARM_SERVER", "a:1,http://b")
     assert Client().servers == ("http://a:1", "http://b:80")
     monkeypatch.delenv("ANTFARM_SERVER")
@@ -73,11 +73,11 @@ def test_an_upload_leaves_a_queen_that_fails_its_probe(monkeypatch):
 
 
 def test_a_load_balancer_gets_a_new_connection_only_after_status_503():
-    with queens([NO_LEADER, ok({})]) as (_, queen), Client(f"{queen.address}/farm", timeout=60) as client:
+    with queens([NO_LEADER, ok({})]) as (_, queen), Client(f"{queen.address}/antfarm", timeout=60) as client:
         client.graph("g")
         client.graph("g")
         first, second, third = queen.requests
-        assert first.peer != second.peer == third.peer and first.path == "/farm/v1/graphs/g"
+        assert first.peer != second.peer == third.peer and first.path == "/antfarm/v1/graphs/g"
 
 
 @pytest.mark.parametrize("failure", [DROP, NO_LEADER, problem(503, "outcome-unknown"), (500, b"<html>", {})])

@@ -327,9 +327,7 @@ impl DispatchPass<'_> {
         if request.is_some() && !connection.supports(Capability::Resources) {
             return Some(Delivery::Undeliverable("resources need a forager newer than 0.1.1".into()));
         }
-        if !connection.supports(Capability::Files) && graph.shape().is_persistent(node) {
-            return Some(Delivery::Undeliverable("persistent workers need a forager newer than 0.1.1".into()));
-        }
+
         let files = match task_files::for_assignment(self.state, graph.shape(), id, connection) {
             Ok(files) => files,
             Err(message) => return Some(Delivery::Undeliverable(message)),

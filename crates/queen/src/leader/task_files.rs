@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use antfarm_model::{ForagerNo, SHELL_TOOL};
+use antfarm_model::ForagerNo;
 use antfarm_protocol::{InputSource, InputsPage, InputsRead, TaskFiles};
 use antfarm_scheduler::{AttemptId, Capability, PlacedInput, Shape, State};
 
@@ -16,20 +16,16 @@ pub(super) fn for_assignment(
     id: AttemptId,
     connection: &Connection,
 ) -> Result<Option<TaskFiles>, Arc<str>> {
+    if !connection.supports(Capability::Files) {
+        // The scheduler never assigns such a node to an old forager, so the forager was downgraded after the assignment.
+        if shape.needs_files(id.instance.node) {
+            return Err("files, inputs, outputs and persistent workers need a forager newer than 0.1.1".into());
+        }
+        return Ok(None);
+    }
     let (bundle, files) = (shape.bundle(), shape.files(id.instance.node));
     if bundle.is_none() && files.is_none() {
         return Ok(None);
-    }
-    if !connection.supports(Capability::Files) {
-        // The scheduler assigns an old forager only a declared tool without inputs and outputs, which runs without the
-        // bundle. In any other case, the forager was downgraded after the assignment.
-        let is_shell = state.tool_name(shape.tool(id.instance.node).tool).is_some_and(|it| it.as_str() == SHELL_TOOL);
-        let is_needed = is_shell || files.is_some();
-        return if is_needed {
-            Err("files, inputs and outputs need a forager newer than 0.1.1".into())
-        } else {
-            Ok(None)
-        };
     }
     let outputs = files.map(|files| files.outputs.clone()).unwrap_or_default();
     Ok(Some(TaskFiles {

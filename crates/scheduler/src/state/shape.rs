@@ -246,8 +246,7 @@ impl Shape {
     /// The number of instances of a node as submitted, or 0 if there is no such node. See
     /// [`GraphRecord::instance_count`](crate::GraphRecord::instance_count) for the current number.
     pub fn instances(&self, node: NodeNo) -> u32 {
-        let (part, row) = self.locate(node);
-        part.first_instance.get(row + 1).map_or(0, |end| end - part.first_instance[row])
+        u32::try_from(self.all_positions(node).len()).unwrap_or(u32::MAX)
     }
 
     /// The position of an instance among all instances of the graph; `None` if there is no such instance.

@@ -68,6 +68,12 @@ impl Shape {
         all.map(|(files, (node, at))| (*node, Arc::clone(&files.distinct[*at as usize])))
     }
 
+    /// Whether the node needs a forager that supports files and workers.
+    #[doc(hidden)]
+    pub fn needs_files(&self, node: NodeNo) -> bool {
+        self.file_support(node) != FileSupport::None
+    }
+
     pub(crate) fn file_support(&self, node: NodeNo) -> FileSupport {
         self.file_support_of(self.kind(node))
     }

@@ -74,12 +74,6 @@ impl Shape {
         Some(own.or(default.unwrap_or(own))).filter(|request| !request.is_empty())
     }
 
-    /// Whether the node's `run` starts a persistent worker.
-    #[doc(hidden)]
-    pub fn is_persistent(&self, node: NodeNo) -> bool {
-        self.kind(node).run.persistent
-    }
-
     /// All settings that a node may have, also in a child that has not started.
     pub(crate) fn possible_tools(&self) -> impl Iterator<Item = &ToolUse> {
         self.tools.iter().chain(&self.shell_variants)

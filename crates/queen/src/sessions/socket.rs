@@ -260,7 +260,7 @@ async fn send(
             }
         };
         sent_parts += parts;
-        write(&mut sink, Frame::Text(text)).await?;
+        write(&mut sink, vec![Frame::Text(text)]).await?;
         let ping = Message::Ping(sent_parts.to_string().into());
         tokio::time::timeout(WRITE_TIMEOUT, sink.send(ping)).await.ok()?.ok()?;
         transfer.take_if(|_| is_last_part);
@@ -276,24 +276,35 @@ async fn write_batches(
     batches: &mut Vec<Batch>,
     codec: Codec,
 ) -> Option<()> {
-    let extensions: Vec<String> = batches.iter().flat_map(|batch| &batch.extensions).map(Extension::encode).collect();
+    let extensions = batches.iter().flat_map(|batch| &batch.extensions);
+    let extensions: Vec<Frame> = extensions.map(|extension| Frame::Text(extension.encode())).collect();
     let messages: Vec<QueenMessage> = batches.drain(..).flat_map(|batch| batch.messages).collect();
     shared.faults.delay_canaries(&messages).await;
     let frames = codec
         .encode_small(&messages, FORAGER_FRAME_BYTES)
         .inspect_err(|error| tracing::error!(%error, "cannot encode a message for a forager; closing the session"))
         .ok()?;
-    for frame in extensions.into_iter().map(Frame::Text).chain(frames) {
-        write(sink, frame).await?;
+    if !extensions.is_empty() {
+        write(sink, extensions).await?;
+    }
+    for frame in frames {
+        write(sink, vec![frame]).await?;
     }
     Some(())
 }
 
-async fn write(sink: &mut SplitSink<WebSocket, Message>, frame: Frame) -> Option<()> {
-    let timeout = WRITE_TIMEOUT + transfer_time(frame.as_bytes().len());
-    let message = match frame {
-        Frame::Text(text) => Message::text(text),
-        Frame::Binary(binary) => Message::binary(binary),
+/// Writes the frames with one flush.
+async fn write(sink: &mut SplitSink<WebSocket, Message>, frames: Vec<Frame>) -> Option<()> {
+    let timeout = WRITE_TIMEOUT + transfer_time(frames.iter().map(|frame| frame.as_bytes().len()).sum());
+    let all = async {
+        for frame in frames {
+            let message = match frame {
+                Frame::Text(text) => Message::text(text),
+                Frame::Binary(binary) => Message::binary(binary),
+            };
+            sink.feed(message).await?;
+        }
+        sink.flush().await
     };
-    tokio::time::timeout(timeout, sink.send(message)).await.ok()?.ok()
+    tokio::time::timeout(timeout, all).await.ok()?.ok()
 }

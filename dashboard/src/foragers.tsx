@@ -127,6 +127,11 @@ export function Forager({ name }: { name: string }): JSX.Element {
                   Allocated: forager.resources && <Allocation of={forager.resources} />,
                   Enforcement:
                     forager.resources && (ENFORCEMENT[forager.resources.enforcement] ?? forager.resources.enforcement),
+                  Workers:
+                    forager.workers &&
+                    `${count(forager.workers.busy)} busy, ${count(forager.workers.idle)} idle, ${count(forager.workers.starting)} starting`,
+                  "Worker starts":
+                    forager.workers && `${count(forager.workers.started)} (${count(forager.workers.crashed)} crashed)`,
                   Lease: <Lease forager={forager} />,
                   Version: forager.version,
                   Prefetch: count(forager.prefetch ?? 0),

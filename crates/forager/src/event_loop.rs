@@ -16,7 +16,7 @@ use std::time::Duration;
 
 use antfarm_env::Env;
 use antfarm_protocol::{
-    AttemptRef, Extension, ForagerStore, Grace, LogRead, Outcome, QueenMessage, StoreStatus, Welcome,
+    AttemptRef, Extension, ForagerStore, Grace, LogRead, Outcome, QueenMessage, StoreStatus, Welcome, WorkerReport,
 };
 use antfarm_storage::{DataFolderLock, QueueLength, StorageError};
 use tokio::sync::{Notify, mpsc, watch};
@@ -48,6 +48,8 @@ pub(crate) struct EventLoop {
     attempts: Attempts,
     logs: AttemptLogs,
     exchange: FileExchange,
+    /// The report about workers. It is marked as changed until it is sent to the leader.
+    workers: watch::Receiver<Option<WorkerReport>>,
     shutdown: Shutdown,
     status: watch::Sender<Status>,
 }
@@ -78,7 +80,17 @@ impl EventLoop {
         logs: AttemptLogs,
         status: watch::Sender<Status>,
     ) -> Self {
-        Self { env, cluster, attempts, logs, exchange: FileExchange::default(), shutdown: Shutdown::default(), status }
+        let workers = attempts.keeper().workers();
+        Self {
+            env,
+            cluster,
+            attempts,
+            logs,
+            exchange: FileExchange::default(),
+            workers,
+            shutdown: Shutdown::default(),
+            status,
+        }
     }
 
     /// Runs until the forager is drained, stopped or handed over, or a write fails. On return, only programs that were
@@ -159,7 +171,17 @@ impl EventLoop {
         exchange.send_reports(attempts.files(), attempts.table(), cluster.sessions(), env.monotonic());
         attempts.send_accepted(cluster);
         cluster.sessions().flush();
+        self.report_workers();
         Ok(())
+    }
+
+    fn report_workers(&mut self) {
+        if self.workers.has_changed().unwrap_or(false) {
+            let report = self.workers.borrow_and_update().clone();
+            if report.is_some_and(|report| !self.cluster.sessions().try_send_to_leader(Extension::Workers(report))) {
+                self.workers.mark_changed();
+            }
+        }
     }
 
     fn handle_session_event(&mut self, event: Event) -> Result<(), StorageError> {
@@ -242,6 +264,7 @@ impl EventLoop {
             // may have expired already. An immediate heartbeat obtains a new lease within a round trip.
             cluster.send_heartbeat(session, attempts.table());
             exchange.registered();
+            self.workers.mark_changed();
         }
         Ok(())
     }

@@ -14,6 +14,7 @@ use crate::json::Typed;
 use crate::json_text::JsonText;
 use crate::log_bytes::LogBytes;
 use crate::resources::{AttemptUsages, ForagerResources, TaskResources};
+use crate::workers::WorkerReport;
 
 /// A message that may be sent only in a session of at least its [protocol level](Self::since).
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -101,6 +102,9 @@ pub enum Extension {
     /// A forager reports what programs used, ahead of the ends of their attempts.
     #[serde(rename = "task.usage")]
     Usage(AttemptUsages),
+    /// A forager describes its persistent workers.
+    #[serde(rename = "forager.workers")]
+    Workers(WorkerReport),
 }
 
 /// Sent instead of `task.result` if an attempt succeeded and a secret was masked in its result.
@@ -274,7 +278,8 @@ impl Extension {
             | Self::LogBytes(_)
             | Self::Capacity(_)
             | Self::Resources(_)
-            | Self::Usage(_) => ProtocolLevel::V3,
+            | Self::Usage(_)
+            | Self::Workers(_) => ProtocolLevel::V3,
         }
     }
 
@@ -329,6 +334,7 @@ impl Extension {
             "forager.resources" => Self::Capacity(serde_json::from_slice(frame).ok()?),
             "task.resources" => Self::Resources(parse_if(frame, TaskResources::is_valid)?),
             "task.usage" => Self::Usage(parse_if(frame, AttemptUsages::is_valid)?),
+            "forager.workers" => Self::Workers(parse_if(frame, WorkerReport::is_valid)?),
             _ => return None,
         };
         (extension.since() <= level).then_some(extension)

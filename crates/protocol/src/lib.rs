@@ -25,6 +25,7 @@ mod queen_message;
 mod resources;
 mod running_digest;
 mod wire;
+mod workers;
 
 pub use attempt::AttemptRef;
 pub use bounds::{
@@ -58,3 +59,4 @@ pub use queen_message::{
 };
 pub use resources::{AttemptUsage, AttemptUsages, ForagerResources, TaskResources};
 pub use running_digest::{RunningDigest, splitmix64};
+pub use workers::{WaitingAttempt, WorkerReport, WorkerWait};

@@ -10,6 +10,7 @@ mod page;
 pub(crate) mod ready_age;
 mod resources;
 mod schedules;
+mod workers;
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -293,6 +294,7 @@ impl Metrics {
         shared.replica.read(|state| schedules::add(&mut page, state, WallTime(shared.env.wall_ms())));
         shared.replica.read(|state| drills::add(&mut page, state, WallTime(shared.env.wall_ms())));
         shared.replica.read(|state| resources::add(&mut page, state));
+        workers::add(&mut page, &shared.sessions.presence.announcements(|_| self.leads(epoch)));
         page.encode(epoch)
     }
 }

@@ -26,8 +26,8 @@ use antfarm_scheduler::AttemptId;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
 
 pub(crate) use permitted_name::PermittedName;
+pub(crate) use presence::Announcements;
 use presence::Presence;
-pub(crate) use presence::Versions;
 pub(crate) use renewal::Permit;
 use renewal::Renewals;
 pub(crate) use socket::upgrade;

@@ -1,7 +1,7 @@
 //! Persistent tools and `run` nodes in a real cluster.
 
 use antfarm_testkit::{Cluster, Command, Ports, Scratch, Turn, is_alive, wait_until};
-use anyhow::Context;
+use anyhow::{Context, ensure};
 use serde_json::{Value, json};
 
 use crate::support::fixtures::GRAPH_TIMEOUT;
@@ -94,4 +94,43 @@ fn prefetched_attempts_have_their_own_variables_and_a_worker_takes_arguments_ove
     let result = |node: &str| cluster.antfarm(&["node", "show", node, "--json"]).exits(0).json()["result"].take();
     assert_eq!(result("g/each[19]")["env"]["ANTFARM_ARRAY_INDEX"], "19");
     assert!(result("g/size").as_u64() > Some(20 * 55_000));
+}
+
+#[test]
+fn explain_metrics_and_forager_show_follow_workers_across_a_failover_and_a_restart() {
+    let cluster = Cluster::spec().foragers(1).forager_settings("allow_shell = true").start();
+    let shows = |command: &[&str], text: &str| {
+        wait_until(text, GRAPH_TIMEOUT, || {
+            let shown = cluster.antfarm(command).stdout;
+            ensure!(shown.contains(text), "{shown}");
+            Ok(())
+        });
+    };
+    let counts_one = |series: &str| {
+        wait_until(series, GRAPH_TIMEOUT, || {
+            let page = cluster.leader().http().get("/metrics")?.body;
+            ensure!(page.contains(&format!("{series} 1\n")), "{page}");
+            Ok(())
+        });
+    };
+    let workers = |text| shows(&["forager", "show", "forager-1"], text);
+    let run = format!("until [ -e {} ]; do sleep 0.1; done; {WORKER}", cluster.scratch().path("go").display());
+    let node = json!({"run": run, "persistent": true, "effects": "pure", "args": "true"});
+    cluster.submit(&json!({"id": "slow", "nodes": {"only": node}}));
+    shows(&["node", "explain", "slow/only"], "its worker is starting");
+    counts_one(r#"antfarm_workers{state="starting"}"#);
+
+    cluster.leader().kill_and_restart();
+    workers("0 busy, 0 idle, 1 starting");
+    cluster.scratch().write("go", "");
+    cluster.wait_for_success("slow", GRAPH_TIMEOUT);
+    counts_one(r#"antfarm_workers{state="idle"}"#);
+    cluster.forager(1).kill_and_restart();
+    workers("0 busy, 1 idle, 0 starting; 1 started, 0 crashed");
+
+    let node =
+        json!({"run": "exit 3", "persistent": true, "optional": true, "array": {"count": 100}});
+    cluster.submit(&json!({"id": "crash", "max_parallel": 1, "nodes": {"only": node}}));
+    shows(&["node", "explain", "crash/only"], "the last worker crashed at its start");
+    counts_one(r#"antfarm_worker_waiting_attempts{cause="backoff"}"#);
 }

@@ -104,12 +104,31 @@ pub struct ForagerStatus {
     /// The forager's resources; omitted if it has reported none. They are recorded from feature level 3.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub resources: Option<super::ForagerResources>,
+    /// The forager's persistent workers; omitted if it has had none, or the responding queen is not the leader.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub workers: Option<ForagerWorkers>,
+}
+
+/// A forager's persistent workers.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub struct ForagerWorkers {
+    /// The workers that are not ready yet.
+    pub starting: u32,
+    /// The workers that run an attempt.
+    pub busy: u32,
+    /// The workers without an attempt.
+    pub idle: u32,
+    /// How many workers the forager's keeper has started.
+    pub started: u64,
+    /// How many of them failed before they read a request.
+    pub crashed: u64,
 }
 
 impl ForagerStatus {
     /// Adds a version to a forager's details.
     pub fn new(details: ForagerDetails, version: Option<String>) -> Self {
-        Self { details, version, resources: None }
+        Self { details, version, resources: None, workers: None }
     }
 }
 

@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use antfarm_env::Env;
 use antfarm_model::Span;
-use antfarm_protocol::{AttemptRef, MAX_ATTEMPTS};
+use antfarm_protocol::{AttemptRef, MAX_ATTEMPTS, WorkerReport};
 use futures_util::future::OptionFuture;
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::{Interval, MissedTickBehavior, interval};
@@ -75,6 +75,7 @@ impl Context {
 pub(crate) struct KeeperClient {
     commands: mpsc::Sender<Command>,
     lease: Arc<watch::Sender<Deadlines>>,
+    workers: watch::Receiver<Option<WorkerReport>>,
 }
 
 /// A request to the client's task. It does not derive `Debug`, because a start request holds secrets.
@@ -91,6 +92,7 @@ impl KeeperClient {
         let (commands, receiver) = mpsc::channel(COMMAND_CAPACITY);
         let lease = found.as_ref().map_or(Deadlines::PAST, |found| found.inventory.lease);
         let (lease, deadlines) = watch::channel(lease);
+        let (reports, workers) = watch::channel(None);
         let mut pings = interval(PING_INTERVAL);
         pings.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let mut programs = BTreeMap::new();
@@ -111,12 +113,18 @@ impl KeeperClient {
             next_log_read: 0,
             log_start: Log::default(),
             measurement: None,
+            workers: reports,
             pings,
             unanswered_pings: 0,
             context,
         };
         client.context.env.clone().spawn(client.run());
-        Self { commands, lease: Arc::new(lease) }
+        Self { commands, lease: Arc::new(lease), workers }
+    }
+
+    /// Watches the keeper's latest report. There is none until it has had a worker.
+    pub(crate) fn workers(&self) -> watch::Receiver<Option<WorkerReport>> {
+        self.workers.clone()
     }
 
     /// Starts a program. An `AttemptEvent::Ended` always follows, even if the start fails.
@@ -187,6 +195,7 @@ struct Client {
     log_start: Log,
     /// The measurement for the next exit report.
     measurement: Option<Measurement>,
+    workers: watch::Sender<Option<WorkerReport>>,
     pings: Interval,
     unanswered_pings: u32,
 }
@@ -323,6 +332,7 @@ impl Client {
             }
             KeeperEvent::LogStart(log) => self.log_start = log,
             KeeperEvent::Measured(measurement) => self.measurement = Some(measurement),
+            KeeperEvent::Workers(report) => self.workers.send_modify(|latest| *latest = Some(report)),
             KeeperEvent::Pong
             | KeeperEvent::Allocated { .. }
             | KeeperEvent::Rules { .. }
@@ -374,6 +384,7 @@ impl Client {
             connection.kill().await;
         }
         (self.log_start, self.measurement) = (Log::default(), None);
+        self.workers.send_if_modified(|report| report.as_mut().map(std::mem::take).is_some());
         let programs = std::mem::take(&mut self.programs);
         tracing::warn!(programs = programs.len(), "the keeper exited; its attempts are interrupted");
         let left = programs.values().map(|program| Leftover { mark: program.mark, program: program.process });

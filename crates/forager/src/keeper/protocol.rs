@@ -5,7 +5,7 @@ use std::ffi::{CStr, CString};
 use std::path::PathBuf;
 
 use antfarm_model::ResourceUsage;
-use antfarm_protocol::AttemptRef;
+use antfarm_protocol::{AttemptRef, WorkerReport};
 use serde::{Deserialize, Serialize};
 
 use crate::attempt::{
@@ -144,6 +144,8 @@ pub(crate) enum KeeperEvent {
     Allocated { attempt: AttemptRef, allocation: Box<Allocation> },
     /// The [`ExitReport::measurement`] of the attempt whose end follows. Needs keeper protocol level 4.
     Measured(Measurement),
+    /// The workers have changed. Needs keeper protocol level 5.
+    Workers(WorkerReport),
 }
 
 /// A running or unacknowledged attempt, as the keeper lists it for a newly connected forager.
@@ -205,6 +207,7 @@ mod tests {
     use std::time::Duration;
 
     use antfarm_model::{Fence, GraphNo, NodeNo};
+    use antfarm_protocol::{WaitingAttempt, WorkerWait};
     use serde::de::DeserializeOwned;
 
     use super::*;
@@ -369,6 +372,9 @@ mod tests {
         let error = WorkerEnd::Error { message: "m".into(), status: 3, retry: true };
         let ends = [WorkerEnd::Result, error, WorkerEnd::Unanswered("m".into())].map(Exit::Worker);
         check(&ends, &["03000000010400", "07000000010401016d0601", "05000000010402016d"]);
+        let waiting = vec![WaitingAttempt { attempt: attempt(), cause: WorkerWait::Room }];
+        let report = WorkerReport { starting: 1, busy: 2, idle: 3, started: 4, crashed: 5, waiting };
+        check(&[KeeperEvent::Workers(report)], &["0d000000010f0102030405010102030402"]);
     }
 
     #[test]

@@ -39,7 +39,7 @@ use call::Call;
 use exit_batch::ExitBatch;
 use launcher::{Directory, Launcher};
 use listener::Listener;
-use pool::{Action, Pool, Waiting};
+use pool::{Action, Pool, Reported, Waiting};
 use supervisor::Report;
 use work_dirs::WorkDirs;
 
@@ -129,6 +129,7 @@ struct Server {
     lease: Deadlines,
     launcher: Launcher,
     pool: Pool,
+    reported: Reported,
     /// When the pool was last maintained, on the boot-time clock.
     maintained_at: Duration,
     exit_batch: ExitBatch,
@@ -162,6 +163,7 @@ impl Server {
             attempts: BTreeMap::new(),
             lease: Deadlines::PAST,
             pool: Pool::default(),
+            reported: Reported::default(),
             maintained_at: Duration::ZERO,
             exit_batch: ExitBatch::default(),
             reports,
@@ -264,7 +266,7 @@ impl Server {
             send(&mut forager, &event);
         }
         self.exit_batch.take();
-        (self.forager, self.level) = (Some(forager), level);
+        (self.forager, self.level, self.reported) = (Some(forager), level, Reported::default());
     }
 
     fn handle_request(&mut self, request: KeeperRequest) {
@@ -379,6 +381,9 @@ impl Server {
             self.maintained_at = now;
             for (attempt, program) in self.pool.maintain(now) {
                 self.started(attempt, program);
+            }
+            if let Some(report) = self.reported.update(&self.pool, now).filter(|_| self.level.supports_workers()) {
+                self.send(&KeeperEvent::Workers(report));
             }
         }
     }

@@ -1,19 +1,27 @@
 //! Tracks which forager processes send heartbeats to this queen, so that a new leader knows at once which are missing.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use antfarm_model::Name;
-use antfarm_protocol::ForagerMessage;
+use antfarm_protocol::{ForagerMessage, WorkerReport};
 
 use super::SessionId;
 
 /// A forager's name and process number.
 type Process = (Name, Option<u64>);
 
-/// The version of each forager process.
-pub(crate) type Versions = BTreeMap<Process, String>;
+/// What each forager process has announced.
+pub(crate) type Announcements = BTreeMap<Process, Announced>;
+
+/// What a forager has announced on a session, outside the replicated state.
+#[derive(Clone, Default)]
+pub(crate) struct Announced {
+    pub(crate) version: Option<String>,
+    /// Only a leader's is current.
+    pub(crate) workers: Option<Arc<WorkerReport>>,
+}
 
 /// The open sessions.
 #[derive(Default)]
@@ -25,12 +33,12 @@ struct Session {
     process: Option<Process>,
     /// The monotonic time of the latest hello or heartbeat.
     seen_at: Duration,
-    version: Option<String>,
+    announced: Announced,
 }
 
 impl Presence {
     pub(super) fn open(&self, id: SessionId, version: Option<String>) {
-        self.all().insert(id, Session { version, ..Session::default() });
+        self.all().insert(id, Session { announced: Announced { version, workers: None }, ..Session::default() });
     }
 
     pub(super) fn observe(&self, id: SessionId, message: &ForagerMessage, now: Duration) {
@@ -40,6 +48,10 @@ impl Presence {
         } else if let ForagerMessage::Heartbeat(_) = message {
             self.all().entry(id).and_modify(|session| session.seen_at = now);
         }
+    }
+
+    pub(super) fn set_workers(&self, id: SessionId, report: WorkerReport) {
+        self.all().entry(id).and_modify(|session| session.announced.workers = Some(Arc::new(report)));
     }
 
     pub(super) fn remove(&self, id: SessionId) {
@@ -60,13 +72,13 @@ impl Presence {
         self.all().iter().filter_map(|(id, session)| Some((*id, session.process.clone()?.0))).collect()
     }
 
-    /// The known versions of the connected processes whose name is wanted.
-    pub(crate) fn versions(&self, is_wanted: impl Fn(&Name) -> bool) -> Versions {
-        let version = |session: &Session| {
+    /// The announcements of the connected processes whose name is wanted.
+    pub(crate) fn announcements(&self, is_wanted: impl Fn(&Name) -> bool) -> Announcements {
+        let announced = |session: &Session| {
             let process = session.process.as_ref().filter(|(name, _)| is_wanted(name))?;
-            Some((process.clone(), session.version.clone()?))
+            Some((process.clone(), session.announced.clone()))
         };
-        self.all().values().filter_map(version).collect()
+        self.all().values().filter_map(announced).collect()
     }
 
     fn all(&self) -> MutexGuard<'_, BTreeMap<SessionId, Session>> {

@@ -168,6 +168,10 @@ async fn receive(
                         let _ = bundle_reads.try_send(read); // the forager repeats a read that is dropped
                         continue;
                     }
+                    Some(Extension::Workers(report)) => {
+                        sessions.presence.set_workers(id, report);
+                        continue;
+                    }
                     Some(Extension::MaskedResult(result)) => SessionEvent::MaskedResult(id, result, reserve().await),
                     Some(Extension::HistoryChunk(chunk)) => SessionEvent::HistoryChunk(id, chunk, reserve().await),
                     Some(Extension::LongestLease(lease)) => SessionEvent::LongestLease(id, lease),

@@ -2,7 +2,7 @@
 
 use antfarm_client::Client;
 use antfarm_client::api::ForagerState;
-use antfarm_client::views::{ForagerDetails, ForagerStatus, ForagerView, RevokedForager};
+use antfarm_client::views::{ForagerDetails, ForagerStatus, ForagerView, ForagerWorkers, RevokedForager};
 use clap::Args;
 
 use crate::commands::token::time_and_author;
@@ -68,6 +68,12 @@ fn summary(status: &ForagerStatus, revoked: Option<&RevokedForager>) -> String {
         rows.push(("enforcement", format!("{}{meaning}", resources.enforcement)));
         rows.extend(resources.reserved_for.clone().map(|node| ("reserved for", node)));
     }
+    rows.extend(status.workers.map(|ForagerWorkers { starting, busy, idle, started, crashed }| {
+        (
+            "workers",
+            format!("{busy} busy, {idle} idle, {starting} starting; {started} started, {crashed} crashed at start"),
+        )
+    }));
     rows.extend(status.version.clone().map(|version| ("version", version)));
     rows.extend(words::labels(labels).map(|labels| ("labels", labels)));
     rows.extend(

@@ -287,6 +287,7 @@ async fn read_inventory(channel: &mut Channel<KeeperEvent>) -> Option<Inventory>
             | KeeperEvent::LogCheckpoint { .. }
             | KeeperEvent::LogStart(_)
             | KeeperEvent::Measured(_)
+            | KeeperEvent::Workers(_)
             | KeeperEvent::Pong => {}
         }
     }

@@ -3,6 +3,7 @@
 //! All times are on the boot-time clock.
 
 mod crashes;
+mod report;
 mod room;
 mod worker;
 
@@ -21,6 +22,7 @@ use crate::attempt::{ExitReport, Start, StartOptions, StopCause, WorkerLimits};
 use crate::keeper::Deadlines;
 use crate::process::ProcessMark;
 use crashes::Crashes;
+pub(super) use report::Reported;
 use room::Room;
 use worker::Worker;
 
@@ -33,6 +35,9 @@ pub(super) struct Pool {
     /// At most one entry for each of the keeper's attempts, with the time of its arrival.
     waiting: VecDeque<(Waiting, Duration)>,
     crashes: Crashes,
+    /// How many workers were started, and how many of them crashed at their start.
+    started: u64,
+    crashed: u64,
 }
 
 /// An attempt that has not started.
@@ -101,6 +106,10 @@ impl Pool {
         now: Duration,
     ) -> Option<(AttemptRef, ExitReport)> {
         match event {
+            WorkerEvent::Ready => {
+                self.workers.get_mut(&name)?.is_ready = true;
+                None
+            }
             WorkerEvent::Replied(report) => {
                 let worker = self.workers.get_mut(&name)?;
                 self.crashes.forget(&worker.kind);
@@ -109,6 +118,7 @@ impl Pool {
             WorkerEvent::Exited { report, crashed } => {
                 let call = self.workers.remove(&name)?.into_call()?;
                 if crashed {
+                    self.crashed += 1;
                     self.crashes.record(&call.kind, now);
                 }
                 let Some(report) = report else {
@@ -168,6 +178,7 @@ impl Pool {
                     let (worker, inbox) = Worker::new(&first, lease, now);
                     let stopper = worker.stopper.clone();
                     self.workers.insert(first.attempt, worker);
+                    self.started += 1;
                     actions.push(Action::StartWorker { first, inbox, stopper });
                 }
                 Waiting::Program(_) | Waiting::Call(_) => self.waiting.push_back((waiting, since)),

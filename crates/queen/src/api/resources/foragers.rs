@@ -5,10 +5,11 @@ pub(crate) mod session;
 use antfarm_api::ForagerState;
 use antfarm_api::requests::{NoQuery, Page};
 use antfarm_api::views::{
-    BackoffView, ByClass, ForagerDetails, ForagerResources, ForagerStatus, ForagerStatusPage, ForagerView, HeldView,
-    QuarantineView, RevokedForager, RevokedForagerList, ToolQuarantineView,
+    BackoffView, ByClass, ForagerDetails, ForagerResources, ForagerStatus, ForagerStatusPage, ForagerView,
+    ForagerWorkers, HeldView, QuarantineView, RevokedForager, RevokedForagerList, ToolQuarantineView,
 };
 use antfarm_model::{Elapsed, ForagerNo, Name};
+use antfarm_protocol::WorkerReport;
 use antfarm_scheduler::{AccessCommand, Command, Forager, Liveness, Now, Penalties, Stamp, State};
 use axum::Json;
 use axum::extract::Path;
@@ -18,7 +19,7 @@ use crate::api::Api;
 use crate::api::http::extract::{Params, page_limit};
 use crate::api::http::problem::Problem;
 use crate::convert::{ToApi, label_map};
-use crate::sessions::Versions;
+use crate::sessions::Announcements;
 
 /// Maximum number of open attempts listed for a forager.
 const MAX_ATTEMPTS: usize = 1_000;
@@ -27,7 +28,7 @@ const MAX_ATTEMPTS: usize = 1_000;
 pub(crate) async fn list(api: Api, Params(page): Params<Page>) -> Result<Json<ForagerStatusPage>, Problem> {
     let limit = page_limit(&page)?;
     let liveness = api.shared.published_liveness();
-    let versions = api.shared.sessions.presence.versions(|_| true);
+    let announcements = api.shared.sessions.presence.announcements(|_| true);
     let (foragers, next) = api.shared.replica.read(|state| {
         let all: Box<dyn Iterator<Item = &Forager>> = match &page.after {
             Some(after) => Box::new(state.foragers_after(find(state, after)?.no)),
@@ -40,7 +41,7 @@ pub(crate) async fn list(api: Api, Params(page): Params<Page>) -> Result<Json<Fo
         let shown: Vec<&Forager> = foragers.by_ref().take(limit).collect();
         let next = foragers.next().and(shown.last()).map(|last| last.name.to_string());
         Ok::<_, Problem>((
-            shown.into_iter().map(|forager| status(state, forager, liveness.as_ref(), &versions)).collect(),
+            shown.into_iter().map(|forager| status(state, forager, liveness.as_ref(), &announcements)).collect(),
             next,
         ))
     })?;
@@ -86,7 +87,7 @@ async fn change(api: &Api, name: &str, command: fn(ForagerNo) -> Command) -> Res
 impl Api {
     fn forager_view(&self, name: &str) -> Result<ForagerStatus, Problem> {
         let liveness = self.shared.published_liveness();
-        let versions = self.shared.sessions.presence.versions(|connected| connected.as_str() == name);
+        let announcements = self.shared.sessions.presence.announcements(|connected| connected.as_str() == name);
         self.shared.replica.read(|state| {
             let forager = find(state, name)?;
             let attempts = forager.attempts().take(MAX_ATTEMPTS).map(|(id, attempt)| {
@@ -101,7 +102,7 @@ impl Api {
                     cancelled: attempt.cancel.is_some(),
                 }
             });
-            let mut status = status(state, forager, liveness.as_ref(), &versions);
+            let mut status = status(state, forager, liveness.as_ref(), &announcements);
             status.details.forager.attempts = Some(attempts.collect());
             Ok(status)
         })
@@ -119,10 +120,20 @@ fn find<'a>(state: &'a State, name: &str) -> Result<&'a Forager, Problem> {
     })
 }
 
-fn status(state: &State, forager: &Forager, liveness: Option<&(Liveness, Now)>, versions: &Versions) -> ForagerStatus {
+fn status(
+    state: &State,
+    forager: &Forager,
+    liveness: Option<&(Liveness, Now)>,
+    announcements: &Announcements,
+) -> ForagerStatus {
     let details =
         ForagerDetails { forager: view(state, forager, liveness), labels: label_map(state.forager_labels(forager.no)) };
-    let mut status = ForagerStatus::new(details, versions.get(&(forager.name.clone(), forager.process)).cloned());
+    let announced = announcements.get(&(forager.name.clone(), forager.process)).cloned().unwrap_or_default();
+    let mut status = ForagerStatus::new(details, announced.version);
+    status.workers = liveness.and(announced.workers).map(|report| {
+        let WorkerReport { starting, busy, idle, started, crashed, .. } = *report;
+        ForagerWorkers { starting, busy, idle, started, crashed }
+    });
     status.resources = state.forager_capacity(forager.no).map(|capacity| ForagerResources {
         capacity: (&capacity.resources).into(),
         allocated: (&state.allocated(forager.no)).into(),

@@ -12,6 +12,7 @@ pub(crate) mod results;
 mod transfers;
 mod usage;
 pub(crate) mod wording;
+mod workers;
 
 use antfarm_api::InstanceState;
 use antfarm_api::requests::{NoQuery, Page, ParentQuery};

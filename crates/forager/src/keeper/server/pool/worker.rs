@@ -18,6 +18,7 @@ pub(super) struct Worker {
     /// The number that names the worker's cgroup.
     pub(super) mark: u64,
     pub(super) process: Option<ProcessMark>,
+    pub(super) is_ready: bool,
     /// When the worker last became busy or idle.
     pub(super) since: Duration,
     /// `None` once the worker is retired. It then exits after its current attempt.
@@ -37,6 +38,7 @@ impl Worker {
             stopper: Stopper::new(first.kind.grace, lease),
             mark: first.mark,
             process: None,
+            is_ready: false,
             since: now,
             inbox: Some(inbox),
             call: Some(Arc::clone(first)),

@@ -34,6 +34,8 @@ const VARIABLES: [(&str, &str); 2] = [("ANTFARM_REQUEST_FD", "3"), ("ANTFARM_REP
 /// An event that a worker's task sends to the keeper server.
 #[derive(Debug)]
 pub(in crate::keeper::server) enum WorkerEvent {
+    /// The worker has started, and takes its first request.
+    Ready,
     /// The attempt has ended with all processes that it started, and the worker lives on.
     Replied(ExitReport),
     /// None of the worker's processes remains. This is the last event.

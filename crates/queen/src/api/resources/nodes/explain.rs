@@ -86,6 +86,7 @@ pub(crate) async fn show(
         let review = format!("`antfarm cluster review {id}` shows what the foragers ran or still run");
         view.change = view.change.map(|change| format!("{review}; then {change}"));
     }
+    api.explain_worker(instance, &explained.reason, &mut view);
     api.explain_transfer(instance, &explained.reason, &mut view);
     api.explain_lost_input(&id, instance, &explained.reason, &mut view);
     api.explain_memory_kill(instance, &mut view);

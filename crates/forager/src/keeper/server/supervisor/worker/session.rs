@@ -86,6 +86,7 @@ impl<'a> Session<'a> {
             return Err(exit.map_or(Ending::Exit, |exit| self.fail(exit)));
         }
         let mut tree = WorkerTree::below(sentry);
+        self.context.reports.send((self.name, Report::Worker(WorkerEvent::Ready))).await.map_err(|_| Ending::Kill)?;
         loop {
             self.exchange().await?;
             if !tree.kill_others(self.context.env.monotonic()).await {

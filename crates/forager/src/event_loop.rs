@@ -7,6 +7,7 @@ mod attempt_logs;
 mod attempts;
 mod cluster;
 mod file_exchange;
+mod report_batch;
 mod sessions;
 mod shutdown;
 mod table;
@@ -31,6 +32,7 @@ pub(crate) use attempt_logs::AttemptLogs;
 pub(crate) use attempts::{Attempts, Lease, Recorder};
 pub(crate) use cluster::{Cluster, Identity};
 use file_exchange::FileExchange;
+use report_batch::ReportBatch;
 use shutdown::Shutdown;
 pub(crate) use shutdown::ShutdownRequest;
 use table::Running;
@@ -48,6 +50,7 @@ pub(crate) struct EventLoop {
     attempts: Attempts,
     logs: AttemptLogs,
     exchange: FileExchange,
+    batch: ReportBatch,
     /// The report about workers. It is marked as changed until it is sent to the leader.
     workers: watch::Receiver<Option<WorkerReport>>,
     shutdown: Shutdown,
@@ -87,6 +90,7 @@ impl EventLoop {
             attempts,
             logs,
             exchange: FileExchange::default(),
+            batch: ReportBatch::default(),
             workers,
             shutdown: Shutdown::default(),
             status,
@@ -169,10 +173,19 @@ impl EventLoop {
         logs.follow_cluster(cluster.bound_uid(), cluster.restore_base(), attempts.table());
         logs.release_ended();
         exchange.send_reports(attempts.files(), attempts.table(), cluster.sessions(), env.monotonic());
-        attempts.send_accepted(cluster);
-        cluster.sessions().flush();
+        self.send_messages();
         self.report_workers();
         Ok(())
+    }
+
+    fn send_messages(&mut self) {
+        let Self { env, cluster, attempts, batch, .. } = self;
+        // The report of an upload must not overtake its attempt's start.
+        let results = cluster.sessions().queued_results().filter(|_| !attempts.table().may_have_transfers());
+        if !batch.delays(results, attempts.table().unstarted_count(), env.monotonic()) {
+            attempts.send_accepted(cluster);
+            cluster.sessions().flush();
+        }
     }
 
     fn report_workers(&mut self) {
@@ -346,7 +359,12 @@ impl EventLoop {
 
     fn next_timer_in(&self) -> Duration {
         let now = self.env.monotonic();
-        let timers = [self.attempts.next_timer_in(now), self.exchange.due_in(now), self.shutdown.due_in(now)];
+        let timers = [
+            self.attempts.next_timer_in(now),
+            self.exchange.due_in(now),
+            self.shutdown.due_in(now),
+            self.batch.due_in(now),
+        ];
         timers.into_iter().flatten().fold(self.cluster.heartbeat_due_in(now).min(MAX_SLEEP), Duration::min)
     }
 

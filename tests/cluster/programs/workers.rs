@@ -128,8 +128,7 @@ fn explain_metrics_and_forager_show_follow_workers_across_a_failover_and_a_resta
     cluster.forager(1).kill_and_restart();
     workers("0 busy, 1 idle, 0 starting; 1 started, 0 crashed");
 
-    let node =
-        json!({"run": "exit 3", "persistent": true, "optional": true, "array": {"count": 100}});
+    let node = json!({"run": "exit 3", "persistent": true, "optional": true, "array": {"count": 100}});
     cluster.submit(&json!({"id": "crash", "max_parallel": 1, "nodes": {"only": node}}));
     shows(&["node", "explain", "crash/only"], "the last worker crashed at its start");
     counts_one(r#"antfarm_worker_waiting_attempts{cause="backoff"}"#);

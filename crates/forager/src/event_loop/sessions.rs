@@ -259,6 +259,12 @@ impl Sessions {
         }
     }
 
+    /// The number of queued messages, if all of them are results.
+    pub(super) fn queued_results(&self) -> Option<usize> {
+        let mut queued = self.open.values().flat_map(|session| &session.outbox);
+        queued.try_fold(0, |count, queued| matches!(queued.message, ForagerMessage::Result(_)).then_some(count + 1))
+    }
+
     /// Passes queued messages to the connection tasks. Drops a session whose queue is full or whose task has ended;
     /// the next session resends the hello and the reports.
     pub(super) fn flush(&mut self) {

@@ -1,6 +1,7 @@
 //! The read routes: paging, views, and errors for missing resources and malformed requests.
 
 use antfarm_client::Page;
+use antfarm_client::views::NodePage;
 
 use crate::cluster::{Cluster, read, refused};
 
@@ -43,6 +44,26 @@ async fn a_node_list_expands_arrays_only_when_filtered_by_state() {
     let second = client.nodes("g", &page).await.expect("it is answered");
     let ids: Vec<&str> = first.nodes.iter().chain(&second.nodes).map(|node| node.id.as_str()).collect();
     assert_eq!((ids, second.next), (vec!["a", "fan[0]", "fan[1]", "fan[2]", "fan[3]", "fan[4]"], None));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_node_list_continues_after_any_node_or_instance() {
+    let cluster = cluster_with_graph().await;
+    for (query, expected) in [
+        ("after=a", "fan b"),
+        ("after=fan%5B4%5D", "fan b"),
+        ("after=fan&parent=", "b"),
+        ("after=b", ""),
+        ("after=fan&state=ready", ""),
+        ("after=fan&state=waiting", "b"),
+        ("after=a&parent=fan&limit=1", "fan[0]"),
+        ("after=fan%5B2%5D&parent=fan", "fan[3] fan[4]"),
+        ("after=b&parent=fan", ""),
+    ] {
+        let text = read(&cluster.client(), &format!("/v1/graphs/g/nodes?{query}")).await.expect(query).text();
+        let page: NodePage = serde_json::from_str(&text).expect("it is a page");
+        assert_eq!(page.nodes.iter().map(|node| node.id.as_str()).collect::<Vec<_>>().join(" "), expected, "{query}");
+    }
 }
 
 #[tokio::test(start_paused = true)]

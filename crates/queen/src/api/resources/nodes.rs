@@ -27,7 +27,7 @@ use axum::response::{IntoResponse as _, Response};
 use crate::api::Api;
 use crate::api::http::extract::{page_limit, split_query, state_filter};
 use crate::api::http::problem::Problem;
-use crate::api::resources::graphs::snapshot::{GraphSnapshot, NodeRef};
+use crate::api::resources::graphs::snapshot::{GraphSnapshot, NodeRef, nodes_from};
 use crate::convert::ToApi;
 
 /// Lists nodes in submission order, with one item per array node. With `?state=`, lists individual instances.
@@ -37,10 +37,9 @@ pub(crate) async fn list(api: Api, Path(id): Path<String>, uri: Uri) -> Result<J
     let limit = page_limit(&page)?;
     let wanted = state_filter(&page, InstanceState::ALL)?;
     let snapshot = api.find_graph(&id).await?;
-    let after = page.after.as_deref().map(|after| snapshot.node_ref(after)).transpose()?.map(key);
+    let after = page.after.as_deref().map(|after| snapshot.node_ref(after)).transpose()?;
     let build = move |snapshot: &GraphSnapshot| {
-        let mut node_refs =
-            select(snapshot, parent.as_deref(), wanted)?.filter(|node_ref| Some(key(*node_ref)) > after);
+        let mut node_refs = select(snapshot, parent.as_deref(), wanted, after)?;
         let shown: Vec<NodeRef> = node_refs.by_ref().take(limit).collect();
         let next = node_refs.next().and(shown.last()).map(|last| snapshot.name(*last));
         let view = |node_ref| ListedNode { node: snapshot.node_view(node_ref), flow: snapshot.node_flow(node_ref) };
@@ -53,18 +52,21 @@ fn select<'a>(
     snapshot: &'a GraphSnapshot,
     parent: Option<&str>,
     state: Option<InstanceState>,
+    after: Option<NodeRef>,
 ) -> Result<Box<dyn Iterator<Item = NodeRef> + 'a>, Problem> {
     let named = parent.filter(|parent| !parent.is_empty()).map(|parent| snapshot.node_ref(parent)).transpose()?;
     let array = named.filter(|named| named.index.is_none());
-    let nodes: Box<dyn Iterator<Item = _>> = match (array, parent) {
-        (Some(array), _) => Box::new(std::iter::once(array.node)),
-        (None, Some(parent)) => Box::new(snapshot.nodes_below(parent)?.into_iter().flatten()),
-        (None, None) => Box::new(snapshot.numbers().filter(|node| snapshot.graph.instance_count(*node) > 0)),
+    let nodes = match (array, parent) {
+        (Some(array), _) => array.node.0..array.node.0 + 1,
+        (None, Some(parent)) => snapshot.nodes_below(parent)?.unwrap_or_default(),
+        (None, None) => snapshot.all_nodes(),
     };
     if state.is_none() && array.is_none() {
-        return Ok(Box::new(nodes.map(|node| snapshot.whole_node(node))));
+        let existing = nodes_from(nodes, after).filter(|node| snapshot.graph.instance_count(*node) > 0);
+        let whole = existing.map(|node| snapshot.whole_node(node));
+        return Ok(Box::new(whole.filter(move |node_ref| Some(key(*node_ref)) > after.map(key))));
     }
-    Ok(Box::new(snapshot.instances_of(nodes).filter_map(move |(node_ref, one)| {
+    Ok(Box::new(snapshot.instances_after(nodes, after).filter_map(move |(node_ref, one)| {
         state.is_none_or(|state| snapshot.graph.state_of(one).to_api() == state).then_some(node_ref)
     })))
 }

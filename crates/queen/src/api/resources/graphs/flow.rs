@@ -1,5 +1,7 @@
 //! Builds the views of conditions, sub-graphs, optional nodes, approvals and clean-up.
 
+use std::ops::Range;
+
 use antfarm_api::views::{
     AnswerView, ApprovalView, ConditionValue, ConditionView, GraphFlow, NodeFlow, SubGraphView, TroubleView,
 };
@@ -8,7 +10,7 @@ use antfarm_scheduler::{
     ApprovalAnswer, Child, ConditionState, GraphRecord, GraphState, Instance, InstanceState, Instances, Stage, State,
 };
 
-use super::snapshot::{GraphSnapshot, MAX_LISTED, NodeRef};
+use super::snapshot::{GraphSnapshot, MAX_LISTED, NodeRef, consecutive};
 use crate::api::http::problem::Problem;
 use crate::api::resources::nodes::pending;
 
@@ -175,8 +177,8 @@ impl GraphSnapshot {
     }
 
     /// The nodes in the sub-graph of the instance `parent`, or `None` before it starts. An empty name selects the
-    /// submitted nodes. The numbers are consecutive.
-    pub(crate) fn nodes_below(&self, parent: &str) -> Result<Option<impl Iterator<Item = NodeNo> + use<>>, Problem> {
+    /// submitted nodes.
+    pub(crate) fn nodes_below(&self, parent: &str) -> Result<Option<Range<u32>>, Problem> {
         let shape = self.graph.shape();
         let extent = if parent.is_empty() {
             Some((NodeNo(0), shape.submitted_count()))
@@ -187,7 +189,7 @@ impl GraphSnapshot {
             }
             shape.child_of(id.node, id.index).and_then(|child| Some((child.nodes().next()?, child.nodes().count())))
         };
-        Ok(extent.map(|(first, len)| (first.0..).map(NodeNo).take(len)))
+        Ok(extent.map(|(first, len)| consecutive(first, len)))
     }
 
     /// The instance whose sub-graph would have a node of this name, if that sub-graph has not started.

@@ -48,6 +48,15 @@ pub(crate) struct NodeRef {
     pub(crate) index: Option<u32>,
 }
 
+pub(super) fn consecutive(first: NodeNo, len: usize) -> Range<u32> {
+    first.0..first.0.saturating_add(u32::try_from(len).unwrap_or(u32::MAX))
+}
+
+/// Those of `nodes` that do not precede a page's cursor.
+pub(crate) fn nodes_from(nodes: Range<u32>, cursor: Option<NodeRef>) -> impl Iterator<Item = NodeNo> {
+    (nodes.start.max(cursor.map_or(0, |cursor| cursor.node.0))..nodes.end).map(NodeNo)
+}
+
 impl Api {
     /// Takes a snapshot of the graph with this id, without looking in the archive.
     pub(crate) fn snapshot(&self, id: &str) -> Result<GraphSnapshot, Problem> {
@@ -137,18 +146,35 @@ impl GraphSnapshot {
 
     /// All node numbers. Those of a sub-graph that a retry has discarded have no node and no instances.
     pub(crate) fn numbers(&self) -> impl Iterator<Item = NodeNo> + use<> {
-        (0..).map(NodeNo).take(self.graph.shape().node_count())
+        self.all_nodes().map(NodeNo)
+    }
+
+    pub(crate) fn all_nodes(&self) -> Range<u32> {
+        consecutive(NodeNo(0), self.graph.shape().node_count())
     }
 
     pub(crate) fn instances_of(
         &self,
         nodes: impl Iterator<Item = NodeNo>,
     ) -> impl Iterator<Item = (NodeRef, &Instance)> {
-        nodes.flat_map(move |node| {
-            (0..self.graph.instance_count(node)).filter_map(move |index| {
-                Some((NodeRef { node, index: Some(index) }, self.graph.instance(node, index)?))
-            })
+        nodes.flat_map(|node| self.instances_from(node, 0))
+    }
+
+    /// The instances of `nodes` that follow a page's cursor. Earlier ones are not visited.
+    pub(crate) fn instances_after(
+        &self,
+        nodes: Range<u32>,
+        cursor: Option<NodeRef>,
+    ) -> impl Iterator<Item = (NodeRef, &Instance)> {
+        nodes_from(nodes, cursor).flat_map(move |node| {
+            let own = cursor.filter(|cursor| cursor.node == node);
+            self.instances_from(node, own.map_or(0, |cursor| cursor.index.map_or(u32::MAX, |index| index + 1)))
         })
+    }
+
+    fn instances_from(&self, node: NodeNo, first: u32) -> impl Iterator<Item = (NodeRef, &Instance)> {
+        (first..self.graph.instance_count(node))
+            .filter_map(move |index| Some((NodeRef { node, index: Some(index) }, self.graph.instance(node, index)?)))
     }
 
     /// Refers to a whole node: without an index for an array node, and with index 0 otherwise.

@@ -36,7 +36,7 @@ async fn select(api: &Api, id: &str, uri: &Uri) -> Result<(GraphSnapshot, Vec<No
     let (snapshot, parent) = (api.find_graph(id).await?, parent.unwrap_or_default());
     let nodes = snapshot.nodes_below(&parent)?;
     let nodes = nodes.ok_or_else(|| Problem::not_found(format!("the sub-graph of {parent} has not started")))?;
-    Ok((snapshot, nodes.collect()))
+    Ok((snapshot, nodes.map(NodeNo).collect()))
 }
 
 fn structure(snapshot: &GraphSnapshot, selected: &[NodeNo]) -> Structure {

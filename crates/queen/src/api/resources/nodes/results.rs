@@ -69,13 +69,10 @@ pub(crate) async fn list(
     }
     let snapshot = api.find_graph(&id).await?;
     let after = page.after.as_deref().map(|after| snapshot.instance_id(after)).transpose()?;
-    let after = after.map(|after| (after.node, Some(after.index)));
+    let after = after.map(|after| NodeRef { node: after.node, index: Some(after.index) });
     let answer = api.build_view(snapshot, move |snapshot| {
         let (mut results, mut bytes, mut next) = (Vec::<ResultView>::new(), 0, None);
-        let later = snapshot
-            .instances()
-            .filter(|(node_ref, _)| after.is_none_or(|after| (node_ref.node, node_ref.index) > after));
-        for (node_ref, instance) in later {
+        for (node_ref, instance) in snapshot.instances_after(snapshot.all_nodes(), after) {
             let Some(result) = instance.result() else { continue };
             if results.len() == limit || (bytes > 0 && bytes + result.len() > MAX_BYTES) {
                 next = results.last().map(|last| last.id.clone());

@@ -497,9 +497,18 @@ class ForagerResources(TypedDict):
     reserved_for: NotRequired[str | None]
 
 
+class ForagerWorkers(TypedDict):
+    busy: int
+    crashed: int
+    idle: int
+    started: int
+    starting: int
+
+
 class ForagerStatus(ForagerDetails):
     resources: NotRequired[ForagerResources | None]
     version: NotRequired[str | None]
+    workers: NotRequired[ForagerWorkers | None]
 
 
 OnDeadline = Literal["fail_graph", "skip_successors", "continue"]

@@ -127,5 +127,11 @@ runs() { timeout 60 antfarm --quiet submit --wait - <<< "{id: g$SRANDOM, nodes: 
 # submit GRAPH COMMAND [NODE-FIELDS]: starts a shell command as the node `a`.
 submit() { client --quiet submit - <<< "{id: $1, nodes: {a: {run: '$2', retries: 0, ${3:-}}}}" > /dev/null; }
 
+# fails_with GRAPH PATTERN
+fails_with() {
+  not timeout 120 antfarm --quiet graph wait "$1" > /dev/null 2>&1
+  client node show "$1/a" | grep ^reason | tee /dev/stderr | grep "$2" > /dev/null
+}
+
 # Outlasts a lease, so that a guarded program survives only if it is renewed.
 outlast_lease() { sleep 12; }

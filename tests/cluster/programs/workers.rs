@@ -1,9 +1,10 @@
 //! Persistent tools and `run` nodes in a real cluster.
 
-use antfarm_testkit::{Cluster, Command, Ports, Scratch, Turn, is_alive, wait_until};
+use antfarm_testkit::{Cluster, Command, Ports, Scratch, Turn, is_alive, wait_until, binary};
 use anyhow::{Context, ensure};
 use serde_json::{Value, json};
 
+use crate::operations::two_builds::V0_1_1;
 use crate::support::fixtures::GRAPH_TIMEOUT;
 
 const MANUAL: &str = include_str!("../../../docs/workers.md");
@@ -132,4 +133,34 @@ fn explain_metrics_and_forager_show_follow_workers_across_a_failover_and_a_resta
     cluster.submit(&json!({"id": "crash", "max_parallel": 1, "nodes": {"only": node}}));
     shows(&["node", "explain", "crash/only"], "the last worker crashed at its start");
     counts_one(r#"antfarm_worker_waiting_attempts{cause="backoff"}"#);
+}
+
+#[test]
+#[ignore = "needs the released binaries in ANTFARM_RELEASES"]
+fn with_two_builds_a_persistent_node_waits_for_a_new_keeper_and_a_rollback_ends_its_worker() {
+    let cluster = Cluster::spec().foragers(1).forager_settings("allow_shell = true").start();
+    let (forager, old, dir) = (cluster.forager(1), V0_1_1.binary(), cluster.scratch().folder().display());
+    let replace = |build| {
+        assert!(forager.hang_up().success());
+        forager.start_with(build);
+    };
+    assert!(forager.stop().success());
+    forager.start_with(&old);
+    let busy = format!("cd {dir}; touch began; until [ -e go ]; do sleep 0.1; done");
+    cluster.submit(&json!({"id": "busy", "nodes": {"only": {"run": busy}}}));
+    wait_until("its start", GRAPH_TIMEOUT, || Ok(cluster.scratch().path("began").metadata()?));
+    let node = json!({"run": WORKER, "persistent": true, "effects": "pure", "args": "true"});
+    cluster.submit(&json!({"id": "new", "nodes": {"only": node}}));
+    replace(binary());
+    cluster.scratch().write("go", "");
+    cluster.wait_for_success("busy", GRAPH_TIMEOUT);
+    let show = || cluster.antfarm(&["node", "show", "new/only", "--json"]).exits(0).json();
+    assert_eq!(show()["attempts"], 0);
+
+    replace(binary());
+    cluster.wait_for_success("new", GRAPH_TIMEOUT);
+    let worker = serde_json::from_value(show()["result"].take()).expect("a pid");
+    assert!(is_alive(worker));
+    replace(&old);
+    wait_until("the worker's exit", GRAPH_TIMEOUT, || (!is_alive(worker)).then_some(()).context("it runs"));
 }

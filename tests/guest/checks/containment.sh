@@ -37,11 +37,6 @@ check() {
 
 is_limited() { same "$(cat $unit/attempt-*/{cpu,memory}.max | xargs)" '50000 100000 67108864'; }
 
-fails_with() {
-  not timeout 120 antfarm --quiet graph wait "$1" > /dev/null 2>&1
-  client node show "$1/a" | grep ^reason | tee /dev/stderr | grep "$2" > /dev/null
-}
-
 # Only cgroup.kill reaches a process of root that does not descend from the sentry.
 kills_other_users() {
   submit foreign 'cut -d : -f 3 /proc/self/cgroup > /srv/jobs/group; sleep 600' 'resources: {memory: 32MiB}'

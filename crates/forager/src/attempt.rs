@@ -52,6 +52,8 @@ pub(crate) enum AttemptEvent {
 pub(crate) enum End {
     /// The attempt ended without being stopped.
     Finished(Outcome),
+    /// The attempt waited in the keeper for a slot, and never began.
+    NoSlot,
     /// The forager stopped the attempt, after a cancellation, an expired lease or a shutdown request.
     Stopped {
         cause: StopCause,

@@ -163,6 +163,7 @@ impl EventLoop {
         attempts.enforce_lease();
         attempts.fill_slots(cluster)?;
         attempts.adjust_prefetch(cluster)?;
+        attempts.fill_pipeline(cluster)?;
         cluster.send_due_heartbeats(attempts.table());
         attempts.commit(cluster.identity())?;
         // `launch` may requeue an attempt that a hello earlier in this iteration listed as running. A new hello

@@ -137,6 +137,11 @@ impl Files {
             .then(|| download::start(Arc::clone(&self.context), files, graph.clone(), Target { directory, archive }))
     }
 
+    /// Whether [`download`](Self::download) has nothing to do for a persistent attempt.
+    pub(crate) fn are_ready_for_worker(&self, files: &TaskFiles) -> bool {
+        !files.has_inputs && files.outputs.is_empty() && files.bundle.is_none_or(|digest| self.archives.has(digest))
+    }
+
     /// The bundle of a persistent attempt whose download has ended.
     pub(crate) fn worker_bundle(&self, attempt: &AttemptRef) -> Option<WorkerBundle> {
         self.archives.find(attempt)

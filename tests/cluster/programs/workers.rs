@@ -1,6 +1,6 @@
 //! Persistent tools and `run` nodes in a real cluster.
 
-use antfarm_testkit::{Cluster, Command, Ports, Scratch, Turn, is_alive, wait_until, binary};
+use antfarm_testkit::{Cluster, Command, Ports, Scratch, Turn, binary, is_alive, wait_until};
 use anyhow::{Context, ensure};
 use serde_json::{Value, json};
 

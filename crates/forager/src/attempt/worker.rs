@@ -2,6 +2,7 @@
 //! so their encoding must not change.
 
 use std::path::PathBuf;
+use std::time::Duration;
 
 use antfarm_model::{FilePattern, Name};
 use serde::{Deserialize, Serialize};
@@ -9,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use crate::attempt::{Exit, SIGKILL};
 
 /// What a persistent attempt adds to its `Start`, whose command and environment are those of the worker.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct WorkerCall {
     /// The declared tool, or `None` for a node with `run`.
     pub(crate) tool: Option<Name>,
@@ -22,6 +23,8 @@ pub(crate) struct WorkerCall {
     pub(crate) kills_on_failure: bool,
     /// The files that a success must leave in `dir`.
     pub(crate) outputs: Vec<FilePattern>,
+    /// How long the attempt may wait in the keeper for a slot. `None` if it has one.
+    pub(crate) slot_wait: Option<Duration>,
 }
 
 /// The bundle that a new worker receives.
@@ -53,6 +56,8 @@ pub(crate) enum WorkerEnd {
     Error { message: String, status: i32, retry: bool },
     /// The worker read the request, but sent no valid reply. The text is the cause, for the user.
     Unanswered(String),
+    /// No slot became free within [`WorkerCall::slot_wait`], so no worker received the request.
+    NoSlot,
 }
 
 impl WorkerEnd {
@@ -62,6 +67,7 @@ impl WorkerEnd {
             Self::Result => Exit::Code(0),
             Self::Error { status, .. } => Exit::Code(*status),
             Self::Unanswered(_) => Exit::Signal(SIGKILL),
+            Self::NoSlot => Exit::Unknown,
         }
     }
 }

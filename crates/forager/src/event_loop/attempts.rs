@@ -6,6 +6,7 @@ mod announced;
 mod files;
 mod interrupt;
 mod lease;
+mod pipeline;
 mod prefetch;
 mod prefetch_offer;
 mod recorder;
@@ -233,7 +234,9 @@ impl Attempts {
     pub(super) fn launch(&mut self) -> bool {
         let mut has_requeued = false;
         for attempt in std::mem::take(&mut self.pending_launches) {
-            let Some(&Running { assign: Some(ref assign), mark, ref outputs, .. }) = self.table.find(&attempt) else {
+            let Some(&Running { assign: Some(ref assign), mark, ref outputs, slot_wait, .. }) =
+                self.table.find(&attempt)
+            else {
                 continue;
             };
             let (assign, directory) = (Arc::clone(assign), self.files.directory(&attempt));
@@ -264,6 +267,7 @@ impl Attempts {
                 bundle: self.files.worker_bundle(&attempt),
                 outputs,
                 allocation,
+                slot_wait,
             };
             self.table.launched(&attempt, self.runner.start(tool, job));
             self.accepted.push(attempt);
@@ -353,6 +357,7 @@ impl Attempts {
         let Some(running) = self.table.find(&attempt).filter(|running| !running.is_uploading()) else { return Ok(()) };
         let report = match end {
             End::Finished(outcome) => Report::result(attempt, outcome),
+            End::NoSlot => return self.return_from_keeper(attempt, cluster),
             // If a stopped irrevocable attempt still exited with a status, report that outcome: whether the effect took
             // place matters more than why the attempt was stopped.
             End::Stopped { own: Some(outcome), .. } if running.effects == EffectClass::Irrevocable => {

@@ -5,7 +5,7 @@
 use std::time::Duration;
 
 /// The longest delay of a report.
-const MAX_DELAY: Duration = Duration::from_millis(10);
+const MAX_DELAY: Duration = Duration::from_millis(20);
 
 /// Reports wait only while the queued attempts outnumber them by this much, so that the slots stay busy until the
 /// leader has answered with new assignments.
@@ -38,9 +38,9 @@ mod tests {
     #[test]
     fn results_wait_for_a_bounded_time_and_only_beside_a_longer_queue() {
         let (mut batch, ms) = (ReportBatch::default(), Duration::from_millis);
-        assert!(batch.delays(Some(1), 100, ms(0)) && batch.delays(Some(2), 100, ms(9)));
-        assert_eq!(batch.due_in(ms(9)), Some(ms(1)));
-        assert!(!batch.delays(Some(3), 100, ms(10)));
+        assert!(batch.delays(Some(1), 100, ms(0)) && batch.delays(Some(2), 100, ms(19)));
+        assert_eq!(batch.due_in(ms(19)), Some(ms(1)));
+        assert!(!batch.delays(Some(3), 100, ms(20)));
         for (results, queued) in [(None, 100), (Some(0), 100), (Some(2), 9)] {
             assert!(batch.delays(Some(1), 9, ms(20)));
             assert!(!batch.delays(results, queued, ms(20)));

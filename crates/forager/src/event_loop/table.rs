@@ -58,6 +58,8 @@ pub(super) struct Running {
     pub(super) outputs: Option<Box<WantedOutputs>>,
     /// Set once the program has succeeded.
     pub(super) upload: Option<Box<Upload>>,
+    /// How long the attempt may wait in the keeper, if it is launched ahead of a free slot.
+    pub(super) slot_wait: Option<Duration>,
     class: CostClass,
     process: Option<ProcessMark>,
     run: Option<Run>,
@@ -85,7 +87,20 @@ impl Running {
     fn new(open: OpenAttempt, assign: Option<Arc<Assign>>, began: Duration, run: Option<Run>) -> Self {
         let OpenAttempt { mark, class, effects, process, outputs, success: _ } = open;
         let (upload, is_stopping, is_cancel_ignored) = (None, false, false);
-        Self { assign, effects, mark, began, outputs, upload, class, process, run, is_stopping, is_cancel_ignored }
+        Self {
+            assign,
+            effects,
+            mark,
+            began,
+            outputs,
+            upload,
+            slot_wait: None,
+            class,
+            process,
+            run,
+            is_stopping,
+            is_cancel_ignored,
+        }
     }
 
     /// Whether the attempt must stop when the lease ends. An upload need not, because it writes under its own fence.

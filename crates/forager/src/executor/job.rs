@@ -2,6 +2,7 @@
 
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::time::Duration;
 
 use antfarm_env::Env;
 use antfarm_model::{FilePattern, Name, Span};
@@ -29,6 +30,8 @@ pub(crate) struct Job {
     pub(crate) outputs: Vec<FilePattern>,
     /// The attempt's resources, if it has a request.
     pub(crate) allocation: Option<Box<Allocation>>,
+    /// How long a persistent attempt may wait in the keeper for a slot. `None` if it has one.
+    pub(crate) slot_wait: Option<Duration>,
 }
 
 /// The context that all attempts of a forager share.

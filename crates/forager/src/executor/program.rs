@@ -80,6 +80,7 @@ pub(crate) fn prepare(
             dir: job.directory.clone(),
             kills_on_failure: !assign.work.effects.may_overlap(),
             outputs: job.outputs.clone(),
+            slot_wait: job.slot_wait,
         }));
     } else if let Some(directory) = &job.directory {
         start.environment.extend(directory.to_str().map(|path| ("PWD".to_owned(), path.to_owned())));

@@ -58,6 +58,10 @@ impl Archives {
         archive
     }
 
+    pub(super) fn has(&self, digest: ContentDigest) -> bool {
+        self.recent.iter().any(|archive| archive.digest == digest && archive.is_written())
+    }
+
     pub(super) fn find(&self, attempt: &AttemptRef) -> Option<WorkerBundle> {
         self.users.get(attempt).map(|archive| WorkerBundle { digest: archive.digest.0, archive: archive.path.clone() })
     }

@@ -364,14 +364,15 @@ mod tests {
             dir: Some("/d".into()),
             kills_on_failure: true,
             outputs: vec![antfarm_model::FilePattern::new("o").expect("a pattern")],
+            slot_wait: Some(Duration::new(2, 3)),
         });
         let (start, options, on_masked) = (start(), StartOptions::default(), OnMasked::Fail);
         let start =
             KeeperRequest::StartPersistent { start, grace_ms: 12, options, on_masked, allocation: None, worker };
         check(&[KeeperRequest::WorkerLimits(limits), start], &golden::WORKER_REQUESTS);
         let error = WorkerEnd::Error { message: "m".into(), status: 3, retry: true };
-        let ends = [WorkerEnd::Result, error, WorkerEnd::Unanswered("m".into())].map(Exit::Worker);
-        check(&ends, &["03000000010400", "07000000010401016d0601", "05000000010402016d"]);
+        let ends = [WorkerEnd::Result, error, WorkerEnd::Unanswered("m".into()), WorkerEnd::NoSlot].map(Exit::Worker);
+        check(&ends, &["03000000010400", "07000000010401016d0601", "05000000010402016d", "03000000010403"]);
         let waiting = vec![WaitingAttempt { attempt: attempt(), cause: WorkerWait::Room }];
         let report = WorkerReport { starting: 1, busy: 2, idle: 3, started: 4, crashed: 5, waiting };
         check(&[KeeperEvent::Workers(report)], &["0d000000010f0102030405010102030402"]);
@@ -419,8 +420,8 @@ pub(super) mod golden {
 
     pub(in crate::keeper) const WORKER_REQUESTS: [&str; 2] = [
         "0b000000010d010203010401016e07",
-        "4d000000010e010203040a01010161010162016301640b0c000000000001000001\
-         1111111111111111111111111111111111111111111111111111111111111111022f61010165016601022f640101016f",
+        "50000000010e010203040a01010161010162016301640b0c000000000001000001\
+         1111111111111111111111111111111111111111111111111111111111111111022f61010165016601022f640101016f010203",
     ];
 
     pub(in crate::keeper) const RULES: &str = "0a000000010b0102030402010401";

@@ -10,6 +10,7 @@ mod logs;
 mod orphans;
 mod pool;
 mod simulator;
+mod slot_queue;
 mod stop;
 mod supervisor;
 mod work_dirs;
@@ -27,7 +28,7 @@ use futures_util::future::{BoxFuture, OptionFuture};
 use rustix::process::{getpid, set_child_subreaper, setsid};
 use tokio::sync::mpsc;
 
-use crate::attempt::{ExitReport, ExitRules, Start, StartOptions, StopCause};
+use crate::attempt::{Exit, ExitReport, ExitRules, Start, StartOptions, StopCause, WorkerEnd};
 use crate::keeper::channel::Channel;
 use crate::keeper::protocol::{Environment, KeeperEvent, KeeperRequest, LEVEL_VARIABLE};
 use crate::keeper::simulated::ProgramSimulator;
@@ -40,13 +41,14 @@ use exit_batch::ExitBatch;
 use launcher::{Directory, Launcher};
 use listener::Listener;
 use pool::{Action, Pool, Reported, Waiting};
+use slot_queue::SlotQueue;
 use supervisor::Report;
 use work_dirs::WorkDirs;
 
 /// The interval between checks for a machine suspension and for the idle timeout.
 const CHECK_INTERVAL: Duration = Duration::from_millis(250);
 
-/// The interval between checks while an attempt waits for a worker.
+/// The interval between checks while an attempt waits for a worker or a slot.
 const POOL_INTERVAL: Duration = Duration::from_millis(25);
 
 /// A keeper exits after this long without a forager, a running program or an unacknowledged result.
@@ -128,6 +130,7 @@ struct Server {
     attempts: BTreeMap<AttemptRef, Attempt>,
     lease: Deadlines,
     launcher: Launcher,
+    slot_queue: SlotQueue,
     pool: Pool,
     reported: Reported,
     /// When the pool was last maintained, on the boot-time clock.
@@ -162,6 +165,7 @@ impl Server {
             backend,
             attempts: BTreeMap::new(),
             lease: Deadlines::PAST,
+            slot_queue: SlotQueue::default(),
             pool: Pool::default(),
             reported: Reported::default(),
             maintained_at: Duration::ZERO,
@@ -195,7 +199,8 @@ impl Server {
     }
 
     async fn next(&mut self, listener: &mut Listener) -> Input {
-        let interval = if self.pool.has_waiting() { POOL_INTERVAL } else { CHECK_INTERVAL };
+        let interval =
+            if self.pool.has_waiting() || !self.slot_queue.is_empty() { POOL_INTERVAL } else { CHECK_INTERVAL };
         let timeout = self.exit_batch.due_in(self.env.monotonic()).map_or(interval, |due_in| due_in.min(interval));
         let request = OptionFuture::from(self.forager.as_mut().map(Channel::next));
         tokio::select! {
@@ -295,6 +300,9 @@ impl Server {
                     entry.stopper.stop(deadlines, cause);
                     self.pool.stop(attempt, deadlines, cause);
                 }
+                if self.slot_queue.remove(attempt) {
+                    self.ended(attempt, ExitReport::not_started("stopped before it started".to_owned(), Some(cause)));
+                }
             }
             KeeperRequest::Forget { attempts } => {
                 for attempt in attempts {
@@ -336,14 +344,31 @@ impl Server {
             let reason = "the keeper holds too many attempts".to_owned();
             return self.report(attempt, Report::Ended(ExitReport::not_started(reason, None)));
         }
-        if start.guarded && self.env.boot_time() >= self.lease.stop_at {
-            let reason = "the lease expired before the program started".to_owned();
-            return self.report(attempt, Report::Ended(ExitReport::not_started(reason, Some(StopCause::Interrupted))));
+        match options.worker.as_ref().and_then(|worker| worker.slot_wait) {
+            Some(wait) => self.slot_queue.push(start, options, self.env.monotonic().saturating_add(wait)),
+            None => self.run(start, options),
         }
-        self.run(start, options);
+    }
+
+    /// Returns the queued attempts if they have waited for too long, and otherwise gives them the free slots.
+    fn advance_queue(&mut self) {
+        if self.slot_queue.is_empty() {
+            return;
+        }
+        for attempt in self.slot_queue.take_overdue(self.env.monotonic()) {
+            self.ended(attempt, ExitReport::without_output(Exit::Worker(WorkerEnd::NoSlot), None));
+        }
+        let open = self.attempts.values().filter(|entry| entry.is_running()).count();
+        while let Some((start, options)) = self.slot_queue.pop(open, self.pool.slots()) {
+            self.run(start, options);
+        }
     }
 
     fn run(&mut self, mut start: Start, mut options: StartOptions) {
+        if start.guarded && self.env.boot_time() >= self.lease.stop_at {
+            let reason = "the lease expired before the program started".to_owned();
+            return self.ended(start.attempt, ExitReport::not_started(reason, Some(StopCause::Interrupted)));
+        }
         let (entry, worker) = (&self.attempts[&start.attempt], options.worker.take());
         let Backend::Simulated(simulator) = &self.backend else {
             let waiting = match worker {
@@ -365,6 +390,7 @@ impl Server {
 
     /// Starts the waiting attempts that can start, and maintains the pool if that is due.
     fn dispatch(&mut self) {
+        self.advance_queue();
         let now = self.env.boot_time();
         for action in self.pool.dispatch(&self.attempts, self.lease, now) {
             let Backend::Programs(data) = &self.backend else { return };

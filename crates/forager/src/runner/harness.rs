@@ -100,6 +100,7 @@ impl Harness {
             bundle: None,
             outputs: Vec::new(),
             allocation: None,
+            slot_wait: None,
             mark: self.runner.context.env.random(),
         };
         RunningAttempt { run: self.runner.start(tool, job), harness: self }

@@ -139,11 +139,19 @@ pub(crate) async fn start_with_options(
     disk: Arc<dyn Disk>,
     config: (ForagerConfig, ForagerOptions),
 ) -> ForagerHandle {
+    start_in(Env::new(SystemEnvironment::current()), host, disk, config).await
+}
+
+pub(crate) async fn start_in(
+    env: Env,
+    host: Host,
+    disk: Arc<dyn Disk>,
+    config: (ForagerConfig, ForagerOptions),
+) -> ForagerHandle {
     let started = async {
         loop {
-            let env = Env::new(SystemEnvironment::current());
             let (disk, net) = (Arc::clone(&disk), Net::new(TcpNetwork));
-            match Forager::start_with_options(env, disk, net, host.clone(), config.clone()).await {
+            match Forager::start_with_options(env.clone(), disk, net, host.clone(), config.clone()).await {
                 // Retry, because a child that another test has just forked shares this process's locks until it calls
                 // `exec`.
                 Err(StartError::Storage(StorageError::Locked { .. })) => tokio::task::yield_now().await,

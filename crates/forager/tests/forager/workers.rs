@@ -1,5 +1,6 @@
 //! Tests of persistent tools, with a real keeper and a worker in `/bin/sh`.
 
+mod pipeline;
 mod pool;
 mod protocol;
 mod resources;

@@ -24,6 +24,12 @@ const WAIT_WINDOWS: u32 = 4;
 /// run times are hard to predict.
 const PAUSE: Duration = Duration::from_secs(5);
 
+/// Attempts wait in the keeper only if each slot finishes this many in a window.
+const MIN_PIPELINED_RUNS: u32 = 8;
+
+/// The prefetch depth divided by the number of attempts that wait in the keeper.
+const PIPELINE_DIVISOR: u32 = 8;
+
 /// Uses recent run times to choose how many attempts to prefetch, and of which tools. All times are on the monotonic
 /// clock.
 #[derive(Default)]
@@ -70,6 +76,11 @@ impl Prefetcher {
     /// How many attempts to accept beyond the slots.
     pub(super) fn accepted_depth(&self) -> u32 {
         self.offer.depth.max(self.previous_depth)
+    }
+
+    /// How many of the prefetched attempts to pass to the keeper.
+    pub(super) fn pipeline_depth(&self) -> u32 {
+        if self.offer.depth >= MIN_PIPELINED_RUNS * self.slots { self.offer.depth / PIPELINE_DIVISOR } else { 0 }
     }
 
     pub(super) fn longest_wait(&self) -> Duration {

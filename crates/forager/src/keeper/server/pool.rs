@@ -59,6 +59,10 @@ impl Pool {
         self.limits = limits;
     }
 
+    pub(super) fn slots(&self) -> u32 {
+        self.limits.slots
+    }
+
     pub(super) fn has_workers(&self) -> bool {
         !self.workers.is_empty()
     }

@@ -7,7 +7,7 @@ use antfarm_model::{Fence, GraphNo, NodeNo};
 use tokio::net::UnixStream;
 
 use super::*;
-use crate::attempt::{Exit, WorkerEnd};
+use crate::attempt::{WorkerCall, WorkerLimits};
 
 /// Clocks that the test advances manually. Spawned tasks never run.
 #[derive(Clone, Default)]
@@ -202,4 +202,37 @@ fn a_forager_of_an_earlier_release_receives_a_workers_reply_as_an_exit_status() 
         events,
         [KeeperEvent::Ended { attempt: attempt(), ended: ExitReport::without_output(Exit::Code(75), None) }]
     );
+}
+
+#[test]
+fn an_attempt_that_was_sent_ahead_needs_a_free_slot_and_the_lease_and_waits_for_a_bounded_time() {
+    let ((mut server, clocks), second) = (server(), Duration::from_secs(1));
+    let [first, leased, stopped, unleased, overdue] =
+        [4, 5, 6, 7, 8].map(|it| AttemptRef { fence: Fence(it), ..attempt() });
+    server.handle_request(KeeperRequest::WorkerLimits(WorkerLimits { slots: 1, ..WorkerLimits::default() }));
+    server.handle_request(lease(&server, second));
+    server.handle_request(start_of(first, false));
+    for attempt in [leased, stopped, unleased, overdue] {
+        let KeeperRequest::Start(start) = start_of(attempt, true) else { panic!("it is a start") };
+        let worker = Some(Box::new(WorkerCall { slot_wait: Some(2 * second), ..WorkerCall::default() }));
+        server.start(start, StartOptions { worker, ..StartOptions::default() }, Span(60_000));
+    }
+    let finish = |server: &mut Server, attempt| {
+        server.ended(attempt, ExitReport::without_output(Exit::Code(0), None));
+        server.dispatch();
+    };
+    server.dispatch();
+    assert!(!server.pool.has_workers(), "an ordinary program has the slot");
+    finish(&mut server, first);
+    assert!(server.pool.has_workers() && !server.pool.has_waiting());
+
+    server.handle_request(KeeperRequest::Stop { attempt: stopped, grace_ms: 0, cause: StopCause::Cancelled });
+    clocks.pass(second);
+    finish(&mut server, leased);
+    clocks.pass(second);
+    server.dispatch();
+    let end = |attempt| server.attempts[&attempt].ended.clone().map(|report| (report.exit, report.stopped));
+    assert!(matches!(end(stopped), Some((Exit::NotStarted(_), Some(StopCause::Cancelled)))));
+    assert!(matches!(end(unleased), Some((Exit::NotStarted(_), Some(StopCause::Interrupted)))));
+    assert_eq!(end(overdue), Some((Exit::Worker(WorkerEnd::NoSlot), None)));
 }

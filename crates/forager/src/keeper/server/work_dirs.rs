@@ -8,11 +8,15 @@ use std::io;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, Instant};
 
 use crate::remove_tree::remove_tree;
 
 /// The maximum number of free directories kept for reuse.
 const MAX_FREE: usize = 256;
+
+/// The coarsest change time of any supported file system.
+const TIMESTAMP_RESOLUTION: Duration = Duration::from_secs(2);
 
 /// The pool of working directories in a data directory. Clones share it.
 #[derive(Debug, Clone)]
@@ -37,6 +41,9 @@ struct State {
 pub(super) struct WorkDir {
     path: PathBuf,
     created: Fingerprint,
+    created_at: Instant,
+    /// Whether it was empty after [`TIMESTAMP_RESOLUTION`], so that any later write shows in the fingerprint.
+    is_settled: bool,
 }
 
 /// The metadata that changes when a directory or its contents are modified.
@@ -80,7 +87,7 @@ impl WorkDirs {
     }
 
     /// Reuses or removes a directory once its attempt has no processes left.
-    pub(super) async fn release(&self, dir: WorkDir) {
+    pub(super) async fn release(&self, mut dir: WorkDir) {
         if dir.is_untouched() {
             let mut state = self.lock();
             if state.free.len() < MAX_FREE {
@@ -104,7 +111,7 @@ impl WorkDir {
     fn create(path: PathBuf) -> io::Result<Self> {
         fs::create_dir(&path)?;
         let created = Fingerprint::of(&fs::symlink_metadata(&path)?);
-        Ok(Self { path, created })
+        Ok(Self { path, created, created_at: Instant::now(), is_settled: false })
     }
 
     pub(super) fn path(&self) -> &Path {
@@ -112,11 +119,12 @@ impl WorkDir {
     }
 
     /// Whether the directory is still empty, with the same inode, mode, owner and change time.
-    fn is_untouched(&self) -> bool {
+    fn is_untouched(&mut self) -> bool {
+        let was_settled = std::mem::replace(&mut self.is_settled, self.created_at.elapsed() > TIMESTAMP_RESOLUTION);
         let is_same = fs::symlink_metadata(&self.path).is_ok_and(|now| Fingerprint::of(&now) == self.created);
         // Also list the directory: the change time is coarse, so it can miss a write in the same clock tick as the
         // creation.
-        is_same && fs::read_dir(&self.path).is_ok_and(|mut entries| entries.next().is_none())
+        is_same && (was_settled || fs::read_dir(&self.path).is_ok_and(|mut entries| entries.next().is_none()))
     }
 }
 
@@ -176,6 +184,18 @@ mod tests {
         for (number, touch) in touches.into_iter().enumerate() {
             assert!(!is_reused_after(touch).await, "touch {number}");
         }
+    }
+
+    #[test]
+    fn an_old_directory_is_listed_once_more_and_then_judged_by_its_change_time() {
+        let parent = tempfile::tempdir().expect("a temporary directory");
+        let mut dir = WorkDir::create(parent.path().join("1")).expect("it can be created");
+        fs::write(dir.path.join("file"), "left in the tick of the creation").expect("it can be written");
+        dir.created = Fingerprint::of(&fs::metadata(&dir.path).expect("it exists"));
+        dir.created_at -= 2 * TIMESTAMP_RESOLUTION;
+        assert!(!dir.is_untouched() && dir.is_settled);
+        dir.created.changed.0 -= 1;
+        assert!(!dir.is_untouched());
     }
 
     #[tokio::test]

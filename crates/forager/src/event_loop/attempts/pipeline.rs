@@ -1,0 +1,74 @@
+//! Passes very short persistent attempts to the keeper ahead of a free slot.
+//!
+//! Otherwise a worker would idle after each attempt until the forager has journaled its end and the next start. Such an
+//! attempt counts as running everywhere but in the keeper, so leases, cancellations and recovery need no special case.
+
+use std::time::Duration;
+
+use antfarm_model::EffectClass;
+use antfarm_protocol::{Assign, AttemptRef};
+use antfarm_storage::StorageError;
+
+use super::Attempts;
+use crate::event_loop::cluster::Cluster;
+use crate::event_loop::table::{AttemptState, Running};
+use crate::report::Report;
+
+/// The wait counts towards an attempt's timeout and deadline, which must therefore be this many times as long.
+const TIME_LIMIT_FACTOR: u32 = 100;
+
+impl Attempts {
+    /// Starts the oldest queued attempts beyond the slots. Call `fill_slots` first.
+    pub(in crate::event_loop) fn fill_pipeline(&mut self, cluster: &Cluster) -> Result<(), StorageError> {
+        let Some(prefetcher) = self.prefetcher.as_ref().filter(|it| it.pipeline_depth() > 0) else { return Ok(()) };
+        let (most, longest_wait) = (self.config.slots + prefetcher.pipeline_depth(), prefetcher.longest_wait());
+        if !self.keeper_knows_free_slots() {
+            return Ok(());
+        }
+        for _ in self.table.slots_in_use()..most as usize {
+            let Some((assign, since)) = self.table.unstarted().next() else { break };
+            if !self.may_start(assign, cluster) || !self.may_wait_in_keeper(assign, longest_wait) {
+                break;
+            }
+            let attempt = assign.attempt;
+            let Some(assign) = self.table.dequeue(&attempt) else { break };
+            self.take_slot(assign)?;
+            if let AttemptState::Running(running) = self.table.state_of(&attempt) {
+                running.slot_wait = Some((since + longest_wait).saturating_sub(self.now));
+            }
+        }
+        Ok(())
+    }
+
+    /// The keeper sees neither built-in tools, transfers nor cost classes.
+    fn keeper_knows_free_slots(&self) -> bool {
+        let is_in_keeper = |running: &Running| {
+            running.is_program() || running.assign.as_ref().is_some_and(|it| self.tools.is_persistent(&it.work))
+        };
+        self.config.class_slots.is_empty()
+            && !self.table.may_have_transfers()
+            && self.table.running().all(|(_, running)| is_in_keeper(running))
+    }
+
+    /// Only a first attempt waits there, so that another task's crashes cannot make its instance count as poison.
+    fn may_wait_in_keeper(&self, assign: &Assign, longest_wait: Duration) -> bool {
+        let Assign { attempt, work, .. } = assign;
+        let time_limit = Duration::from_millis(work.timeout_ms.min(assign.deadline_ms.unwrap_or(u64::MAX)));
+        assign.attempt_number == 1
+            && work.effects != EffectClass::Irrevocable
+            && time_limit >= TIME_LIMIT_FACTOR * longest_wait
+            && self.tools.is_persistent(work)
+            && self.allocations.find(attempt).is_none()
+            && self.task_files.find(attempt).is_none_or(|files| self.files.are_ready_for_worker(files))
+    }
+
+    /// Gives an attempt back to the leader that found no slot in time.
+    pub(super) fn return_from_keeper(
+        &mut self,
+        attempt: AttemptRef,
+        cluster: &mut Cluster,
+    ) -> Result<(), StorageError> {
+        self.prefetcher.iter_mut().for_each(|prefetcher| prefetcher.pause(self.now));
+        self.close_unstarted(Report::returned(attempt), cluster)
+    }
+}

@@ -39,10 +39,15 @@ pub(crate) fn prepare(
         mark: *mark,
         guarded: assign.work.effects == EffectClass::Guarded,
         command: Vec::new(),
-        environment: if is_persistent { Vec::new() } else { environment(job) },
+        environment: Vec::new(),
         input: String::new(),
         output_bytes: result_bytes as u64,
     };
+    // A worker has a mark of its own, which the processes of its attempts inherit.
+    if !is_persistent {
+        start.environment = environment(job);
+        start.environment.push((MARK_VARIABLE.to_owned(), format!("{mark:016x}")));
+    }
     // Make the path absolute, because the keeper may have been started in another directory.
     let absolute = |cwd: &PathBuf| std::path::absolute(cwd).unwrap_or_else(|_| cwd.clone());
     let mut options = match program {
@@ -105,7 +110,7 @@ fn prepare_shell(start: &mut Start, json: &str) -> Result<OutputFormat, Argument
     Ok(output)
 }
 
-fn environment(Job { assign, mark, key, .. }: &Job) -> Vec<(String, String)> {
+fn environment(Job { assign, key, .. }: &Job) -> Vec<(String, String)> {
     let mut variables = vec![
         ("ANTFARM_GRAPH", assign.work.graph_id.to_string()),
         ("ANTFARM_NODE", assign.work.node_id.to_string()),
@@ -113,7 +118,6 @@ fn environment(Job { assign, mark, key, .. }: &Job) -> Vec<(String, String)> {
         ("ANTFARM_FENCE", assign.attempt.fence.to_string()),
         ("ANTFARM_EPOCH", assign.epoch.to_string()),
         ("ANTFARM_IDEMPOTENCY_KEY", key.clone().unwrap_or_else(|| assign.idempotency_key())),
-        (MARK_VARIABLE, format!("{mark:016x}")),
     ];
     variables.extend(assign.deadline_ms.map(|remaining| ("ANTFARM_DEADLINE_MS", remaining.to_string())));
     variables.extend(assign.work.array.then(|| ("ANTFARM_ARRAY_INDEX", assign.attempt.index.to_string())));

@@ -441,7 +441,9 @@ impl Server {
         let was_stopped = entry.stopper.schedule().is_stop_requested() || ended.stopped.is_some();
         entry.ended = Some(ended);
         let now = self.env.monotonic();
-        let took = now.saturating_sub(entry.received_at);
+        // While enough attempts are queued, the longest delay leaves no slot idle.
+        let has_backlog = self.slot_queue.len() > self.exit_batch.len();
+        let took = if has_backlog { Duration::MAX } else { now.saturating_sub(entry.received_at) };
         let is_urgent = was_stopped || !self.attempts.values().any(Attempt::is_running);
         self.exit_batch.add(attempt, if is_urgent { Duration::ZERO } else { took }, now);
     }

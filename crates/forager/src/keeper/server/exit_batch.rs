@@ -36,6 +36,10 @@ impl ExitBatch {
         (!self.attempts.is_empty()).then(|| self.due_at.saturating_sub(now))
     }
 
+    pub(super) fn len(&self) -> usize {
+        self.attempts.len()
+    }
+
     /// Takes the batch for sending.
     pub(super) fn take(&mut self) -> Vec<AttemptRef> {
         std::mem::take(&mut self.attempts)

@@ -14,6 +14,10 @@ use crate::attempt::{Start, StartOptions};
 pub(super) struct SlotQueue(VecDeque<(Start, StartOptions, Duration)>);
 
 impl SlotQueue {
+    pub(super) fn len(&self) -> usize {
+        self.0.len()
+    }
+
     pub(super) fn is_empty(&self) -> bool {
         self.0.is_empty()
     }

@@ -47,7 +47,10 @@ impl Launcher {
     /// Sets the base environment of programs, and returns whether it has changed.
     pub(super) fn set_environment(&mut self, environment: Environment) -> bool {
         let before = std::mem::replace(&mut self.environment, environment.into());
-        before.iter().collect::<BTreeSet<_>>() != self.environment.iter().collect()
+        // systemd changes this variable at each start of the forager.
+        let [before, now] = [&before, &self.environment]
+            .map(|all| all.iter().filter(|(name, _)| name.as_c_str() != c"INVOCATION_ID").collect::<BTreeSet<_>>());
+        before != now
     }
 
     /// Adds the variables that describe the program's resources.

@@ -56,7 +56,7 @@ pub(crate) enum WorkerEnd {
     Error { message: String, status: i32, retry: bool },
     /// The worker read the request, but sent no valid reply. The text is the cause, for the user.
     Unanswered(String),
-    /// No slot became free within [`WorkerCall::slot_wait`], so no worker received the request.
+    /// The attempt got no slot within [`WorkerCall::slot_wait`], its lease or before a stop, so no worker received it.
     NoSlot,
 }
 

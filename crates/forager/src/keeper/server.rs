@@ -301,7 +301,7 @@ impl Server {
                     self.pool.stop(attempt, deadlines, cause);
                 }
                 if self.slot_queue.remove(attempt) {
-                    self.ended(attempt, ExitReport::not_started("stopped before it started".to_owned(), Some(cause)));
+                    self.give_back(attempt);
                 }
             }
             KeeperRequest::Forget { attempts } => {
@@ -356,16 +356,29 @@ impl Server {
             return;
         }
         for attempt in self.slot_queue.take_overdue(self.env.monotonic()) {
-            self.ended(attempt, ExitReport::without_output(Exit::Worker(WorkerEnd::NoSlot), None));
+            self.give_back(attempt);
         }
         let open = self.attempts.values().filter(|entry| entry.is_running()).count();
         while let Some((start, options)) = self.slot_queue.pop(open, self.pool.slots()) {
-            self.run(start, options);
+            if self.lacks_lease(&start) {
+                self.give_back(start.attempt);
+            } else {
+                self.run(start, options);
+            }
         }
     }
 
+    /// Ends an attempt that has left the queue without a slot.
+    fn give_back(&mut self, attempt: AttemptRef) {
+        self.ended(attempt, ExitReport::without_output(Exit::Worker(WorkerEnd::NoSlot), None));
+    }
+
+    fn lacks_lease(&self, start: &Start) -> bool {
+        start.guarded && self.env.boot_time() >= self.lease.stop_at
+    }
+
     fn run(&mut self, mut start: Start, mut options: StartOptions) {
-        if start.guarded && self.env.boot_time() >= self.lease.stop_at {
+        if self.lacks_lease(&start) {
             let reason = "the lease expired before the program started".to_owned();
             return self.ended(start.attempt, ExitReport::not_started(reason, Some(StopCause::Interrupted)));
         }

@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use antfarm_model::EffectClass;
+use antfarm_model::{EffectClass, Name};
 use antfarm_protocol::{Assign, AttemptRef};
 use antfarm_storage::StorageError;
 
@@ -32,6 +32,7 @@ impl Attempts {
             }
             let attempt = assign.attempt;
             let Some(assign) = self.table.dequeue(&attempt) else { break };
+            tracing::debug!(%attempt, "attempt pipelined");
             self.take_slot(assign)?;
             if let AttemptState::Running(running) = self.table.state_of(&attempt) {
                 running.slot_wait = Some((since + longest_wait).saturating_sub(self.now));
@@ -40,17 +41,16 @@ impl Attempts {
         Ok(())
     }
 
-    /// The keeper sees neither built-in tools, transfers nor cost classes.
+    /// The keeper sees neither built-in tools nor transfers.
     fn keeper_knows_free_slots(&self) -> bool {
         let is_in_keeper = |running: &Running| {
             running.is_program() || running.assign.as_ref().is_some_and(|it| self.tools.is_persistent(&it.work))
         };
-        self.config.class_slots.is_empty()
-            && !self.table.may_have_transfers()
-            && self.table.running().all(|(_, running)| is_in_keeper(running))
+        !self.table.may_have_transfers()
+            && self.table.running().all(|(_, running)| running.outputs.is_none() && is_in_keeper(running))
     }
 
-    /// Only a first attempt waits there, so that another task's crashes cannot make its instance count as poison.
+    /// Only a first attempt waits there, so that this costs an instance at most one loss towards the poison limit.
     fn may_wait_in_keeper(&self, assign: &Assign, longest_wait: Duration) -> bool {
         let Assign { attempt, work, .. } = assign;
         let time_limit = Duration::from_millis(work.timeout_ms.min(assign.deadline_ms.unwrap_or(u64::MAX)));
@@ -58,17 +58,30 @@ impl Attempts {
             && work.effects != EffectClass::Irrevocable
             && time_limit >= TIME_LIMIT_FACTOR * longest_wait
             && self.tools.is_persistent(work)
+            && !self.config.class_slots.contains_key(&work.class)
+            && self.is_prefetched(&work.tool)
             && self.allocations.find(attempt).is_none()
             && self.task_files.find(attempt).is_none_or(|files| self.files.are_ready_for_worker(files))
     }
 
-    /// Gives an attempt back to the leader that found no slot in time.
+    /// Whether the leader has assigned more attempts of the tool than there are slots. It never does so for a tool with
+    /// a rate, whose attempts must start when they are accepted.
+    fn is_prefetched(&self, tool: &Name) -> bool {
+        let running =
+            self.table.running().filter(|(_, it)| !it.is_stopping()).filter_map(|(_, it)| it.assign.as_deref());
+        let open = self.table.unstarted().map(|(assign, _)| assign).chain(running);
+        open.filter(|assign| assign.work.tool == *tool).nth(self.config.slots as usize).is_some()
+    }
+
+    /// Returns an attempt to the leader that got no slot.
     pub(super) fn return_from_keeper(
         &mut self,
         attempt: AttemptRef,
         cluster: &mut Cluster,
     ) -> Result<(), StorageError> {
-        self.prefetcher.iter_mut().for_each(|prefetcher| prefetcher.pause(self.now));
+        if !self.table.find(&attempt).is_some_and(Running::is_stopping) {
+            self.prefetcher.iter_mut().for_each(|prefetcher| prefetcher.pause(self.now));
+        }
         self.close_unstarted(Report::returned(attempt), cluster)
     }
 }

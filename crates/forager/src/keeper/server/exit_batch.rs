@@ -2,7 +2,8 @@
 //!
 //! Each unbatched report costs an iteration of the forager's event loop, a Raft log entry and another iteration for the
 //! next assignment: several times the cost of a short program. So while other attempts are running, a report is delayed
-//! by a small fraction of its attempt's run time, in case those attempts end soon.
+//! by a small fraction of its attempt's run time, in case those attempts end soon. While more attempts are queued for a
+//! slot than have ended, it gets the maximum delay.
 
 use std::time::Duration;
 

@@ -229,10 +229,11 @@ fn an_attempt_that_was_sent_ahead_needs_a_free_slot_and_the_lease_and_waits_for_
     server.handle_request(KeeperRequest::Stop { attempt: stopped, grace_ms: 0, cause: StopCause::Cancelled });
     clocks.pass(second);
     finish(&mut server, leased);
+    assert_eq!(server.slot_queue.len(), 1);
     clocks.pass(second);
     server.dispatch();
     let end = |attempt| server.attempts[&attempt].ended.clone().map(|report| (report.exit, report.stopped));
-    assert!(matches!(end(stopped), Some((Exit::NotStarted(_), Some(StopCause::Cancelled)))));
-    assert!(matches!(end(unleased), Some((Exit::NotStarted(_), Some(StopCause::Interrupted)))));
-    assert_eq!(end(overdue), Some((Exit::Worker(WorkerEnd::NoSlot), None)));
+    for attempt in [stopped, unleased, overdue] {
+        assert_eq!(end(attempt), Some((Exit::Worker(WorkerEnd::NoSlot), None)));
+    }
 }

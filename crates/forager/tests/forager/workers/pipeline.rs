@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use antfarm_env::{Env, Environment, SystemEnvironment, Task};
+use antfarm_model::CostClass;
 
 use super::*;
 use crate::queen::start_in;
@@ -34,7 +35,11 @@ impl Environment for Frozen {
 
 /// A forager that passes two attempts to its keeper beyond its slots, which are both taken.
 async fn busy() -> Farm {
-    let mut farm = Farm::with(|config, _| config.1.auto_prefetch = true).await;
+    let mut farm = Farm::with(|config, _| {
+        config.1.auto_prefetch = true;
+        config.0.class_slots.insert(CostClass::Model, 1);
+    })
+    .await;
     farm.exit(ForagerHandle::hand_over).await;
     let env = Env::new(Frozen(SystemEnvironment::current(), SystemEnvironment::current().boot_time()));
     farm.forager = Some(start_in(env, host(), Arc::new(SystemDisk), farm.config.clone()).await);
@@ -76,13 +81,14 @@ async fn an_attempt_behind_long_ones_is_returned_without_having_run_also_after_a
 }
 
 #[tokio::test]
-async fn repeated_attempts_and_those_with_little_time_or_without_a_worker_wait_in_the_forager() {
+async fn repeated_attempts_and_those_with_little_time_or_a_possible_limit_wait_in_the_forager() {
     let mut farm = busy().await;
-    let changes: [fn(&mut Assign); 4] = [
+    let changes: [fn(&mut Assign); 5] = [
         |assign| assign.attempt_number = 2,
         |assign| assign.deadline_ms = Some(10_000),
         |assign| Arc::make_mut(&mut assign.work).timeout_ms = 10_000,
-        |assign| Arc::make_mut(&mut assign.work).tool = name("antfarm.shell"),
+        |assign| Arc::make_mut(&mut assign.work).tool = name("u"),
+        |assign| Arc::make_mut(&mut assign.work).class = CostClass::Model,
     ];
     for change in changes {
         assert!(!is_launched(&mut farm, change).await, "{}", farm.fence);

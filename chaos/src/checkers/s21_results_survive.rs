@@ -79,6 +79,7 @@ fn matches_attempt(tool: &Tool, result: &Value, fence: Option<u64>) -> bool {
         | Tool::Paced
         | Tool::Compute
         | Tool::Train
+        | Tool::Instant
         | Tool::Infer => fence.is_none() || result["fence"].as_u64() == fence,
         Tool::Append { .. } | Tool::Sleep { .. } => result.is_null(),
         Tool::Pay | Tool::PayTwice => result.is_null() || fence.is_none() || result["fence"].as_u64() == fence,

@@ -65,7 +65,10 @@ fn programs_are_dead_when_a_loss_is_read(evidence: &Evidence) -> Result<(), Viol
 fn must_be_dead(evidence: &Evidence, line: &Line, lost_at_ms: u64, lost_index: u64) -> bool {
     let tool = evidence.tool(&line.graph, &line.node);
     if tool != Some(&Tool::Graced) {
-        return matches!(tool, Some(Tool::Work | Tool::Labour | Tool::Capped | Tool::Paced | Tool::Train));
+        return matches!(
+            tool,
+            Some(Tool::Work | Tool::Labour | Tool::Capped | Tool::Paced | Tool::Train | Tool::Instant)
+        );
     }
     let mut grants = evidence.records.iter().filter(|record| matches!(record.what, What::Granted { .. })).peekable();
     // Only simulations record lease grants. Grants identify foragers by number, not by name, so any grant to a later

@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 
 use crate::work::files::output_directory;
-use crate::work::{FILE_PROGRAMS, PROGRAMS};
+use crate::work::{FILE_PROGRAMS, PROGRAMS, SUBMITTED_PROGRAMS};
 
 /// A task graph.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -82,6 +82,8 @@ pub(crate) enum Tool {
     Train,
     /// An idempotent program whose manifest has `resources`. It outlasts a quick restart of its forager.
     Infer,
+    /// A guarded program that ends at once.
+    Instant,
     /// An irrevocable program.
     Pay,
     /// An irrevocable program whose first attempt exits with status 75, which allows a retry.
@@ -102,6 +104,7 @@ impl Tool {
             Self::Compute => "compute",
             Self::Train => "train",
             Self::Infer => "infer",
+            Self::Instant => "instant",
             Self::Pay => "pay",
             Self::PayTwice => "pay-twice",
         }
@@ -134,6 +137,7 @@ impl Tool {
             | Self::Compute
             | Self::Train
             | Self::Infer
+            | Self::Instant
             | Self::Pay
             | Self::PayTwice => {
                 json!({})
@@ -199,7 +203,8 @@ impl GraphSpec {
 
 /// A node that has the fields of the program's manifest.
 fn run_node(tool: &Tool, mode: RunMode) -> Value {
-    let program = PROGRAMS.iter().chain(&FILE_PROGRAMS).find(|program| program.name == tool.name());
+    let program =
+        PROGRAMS.iter().chain(&FILE_PROGRAMS).chain(&SUBMITTED_PROGRAMS).find(|program| program.name == tool.name());
     let mut node = program.expect("the tool is a program without limits").manifest();
     node["run"] = tool.name().into();
     match mode {

@@ -79,11 +79,11 @@ pub(super) fn start(harness: &Harness, plan: &Plan) {
     if plan.has(Feature::Resources) {
         let random = Random::new(plan.seed ^ 0x51_2ed5 ^ harness.first_number());
         harness.clients.spawn(Box::pin(allocations::record(harness.clone())));
-        harness.clients.spawn(Box::pin(work(harness.clone(), random)));
+        harness.clients.spawn(Box::pin(work(harness.clone(), plan.has(Feature::AutoPrefetch), random)));
     }
 }
 
-async fn work(harness: Harness, mut random: Random) {
+async fn work(harness: Harness, has_bursts: bool, mut random: Random) {
     let _working = harness.begin_work();
     let client = harness.client(&harness.queen_ids(), TIMEOUT);
     for program in &SIZED_PROGRAMS {
@@ -101,7 +101,11 @@ async fn work(harness: Harness, mut random: Random) {
     while harness.has_work() {
         submitted += 1;
         let has_limits = random.percent(25) && client.tool_definition(Tool::Paced.name()).await.is_ok();
-        let graph = graph(format!("sized-{submitted}"), has_limits, &mut random);
+        let graph = if has_bursts && random.percent(30) {
+            super::bursts::persistent(format!("pipelined-{submitted}"))
+        } else {
+            graph(format!("sized-{submitted}"), has_limits, &mut random)
+        };
         harness.submitted().graphs.push(graph.clone());
         submit(&harness, &mut records, harness.any_queen(&mut random), &graph).await;
         sleep(Duration::from_millis(random.below(MAX_PAUSE_MS))).await;

@@ -106,6 +106,23 @@ fn during_bursts_of_short_tasks_a_forager_returns_a_prefetched_attempt_for_reass
 }
 
 #[test]
+fn an_accepted_attempt_that_waits_in_a_keeper_is_returned_and_runs_once() {
+    let is_returned = (0..10).any(|seed| {
+        let calm = Plan { faults: Vec::new(), ..short_with(seed, [Feature::AutoPrefetch, Feature::Resources]) };
+        let evidence = run(&calm).expect("it runs").evidence;
+        let (mut accepted, mut started) = (std::collections::BTreeSet::new(), std::collections::BTreeSet::new());
+        let starts = evidence.ledger.iter().filter(|line| line.event == crate::history::LineKind::Start);
+        for line in starts.filter(|line| line.graph.starts_with("pipelined-")) {
+            assert!(started.insert((&line.graph, &line.node, line.index)), "seed {seed}: {line:?}");
+        }
+        let mut changes = evidence.log.changes().filter(|change| change.graph.starts_with("pipelined-"));
+        changes
+            .any(|change| change.state == "running" && !accepted.insert((change.graph, change.node, change.instance)))
+    });
+    assert!(is_returned);
+}
+
+#[test]
 fn different_seeds_give_different_traces() {
     let mut plan = short_with(1, []);
     plan.faults.truncate(1);

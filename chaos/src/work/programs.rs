@@ -43,6 +43,9 @@ pub(crate) const FILE_PROGRAMS: [Program; 1] = [program("compute", "cpu", "pure"
 pub(crate) const SIZED_PROGRAMS: [Program; 2] =
     [program("train", "cpu", "guarded", 3), program("infer", "io", "idempotent", 12)];
 
+/// The programs that are no declared tool, and that only nodes with `run` start.
+pub(crate) const SUBMITTED_PROGRAMS: [Program; 1] = [program("instant", "cpu", "guarded", 0)];
+
 impl Program {
     /// The tool's manifest as JSON.
     pub(crate) fn manifest(&self) -> Value {

@@ -103,6 +103,7 @@ impl Graph {
             | Tool::Paced
             | Tool::Compute
             | Tool::Train
+            | Tool::Instant
             | Tool::Infer
             | Tool::Pay
             | Tool::PayTwice => {

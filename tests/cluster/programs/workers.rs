@@ -121,13 +121,14 @@ fn explain_metrics_and_forager_show_follow_workers_across_a_failover_and_a_resta
     shows(&["node", "explain", "slow/only"], "its worker is starting");
     counts_one(r#"antfarm_workers{state="starting"}"#);
 
+    workers("1 started, 0 crashed");
     cluster.leader().kill_and_restart();
     workers("0 busy, 0 idle, 1 starting");
     cluster.scratch().write("go", "");
     cluster.wait_for_success("slow", GRAPH_TIMEOUT);
     counts_one(r#"antfarm_workers{state="idle"}"#);
     cluster.forager(1).kill_and_restart();
-    workers("0 busy, 1 idle, 0 starting; 1 started, 0 crashed");
+    workers("0 busy, 1 idle, 0 starting");
 
     let node = json!({"run": "exit 3", "persistent": true, "optional": true, "array": {"count": 100}});
     cluster.submit(&json!({"id": "crash", "max_parallel": 1, "nodes": {"only": node}}));

@@ -11,30 +11,28 @@ mod orphans;
 mod pool;
 mod simulator;
 mod slot_queue;
+mod startup;
 mod stop;
 mod supervisor;
 mod work_dirs;
 
 use std::collections::BTreeMap;
-use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use antfarm_env::{Env, Stream};
+use antfarm_env::Env;
 use antfarm_model::Span;
 use antfarm_protocol::{AttemptRef, MAX_ATTEMPTS};
-use antfarm_storage::{DataFolderLock, StorageError, SystemDisk};
-use futures_util::future::{BoxFuture, OptionFuture};
-use rustix::process::{getpid, set_child_subreaper, setsid};
+use futures_util::future::OptionFuture;
 use tokio::sync::mpsc;
 
 use crate::attempt::{Exit, ExitReport, ExitRules, Start, StartOptions, StopCause, WorkerEnd};
 use crate::keeper::channel::Channel;
 use crate::keeper::protocol::{Environment, KeeperEvent, KeeperRequest, LEVEL_VARIABLE};
 use crate::keeper::simulated::ProgramSimulator;
-use crate::keeper::{Deadlines, KEEPER_DIR, KeeperError, Suspension, WORK_DIR, reusable_sentry_mark};
+use crate::keeper::{Deadlines, Suspension};
 use crate::keeper_level::KeeperLevel;
-use crate::process::{PinnedProcess, ProcessMark, open_files};
+use crate::process::ProcessMark;
 use attempt::{Attempt, restore_limits};
 use call::Call;
 use exit_batch::ExitBatch;
@@ -42,8 +40,9 @@ use launcher::{Directory, Launcher};
 use listener::Listener;
 use pool::{Action, Pool, Reported, Waiting};
 use slot_queue::SlotQueue;
+pub use startup::run_keeper;
+pub(super) use startup::run_simulated_keeper;
 use supervisor::Report;
-use work_dirs::WorkDirs;
 
 /// The interval between checks for a machine suspension and for the idle timeout.
 const CHECK_INTERVAL: Duration = Duration::from_millis(250);
@@ -56,64 +55,6 @@ const IDLE_TIMEOUT: Duration = Duration::from_mins(1);
 
 /// The capacity of the channel from attempt tasks to the server. Senders wait when it is full.
 const REPORT_CAPACITY: usize = 1_024;
-
-/// Runs the keeper of a data directory until it is idle or shut down, or the `exit_with` process has exited.
-///
-/// The process starts a new session and becomes a child subreaper. It must exit when this returns, which makes the
-/// sentries kill all remaining programs.
-pub async fn run_keeper(env: Env, data: PathBuf, exit_with: Option<ProcessMark>) -> Result<(), KeeperError> {
-    run_boxed(env, data, exit_with).await
-}
-
-/// Boxes the future, so that the keeper is compiled only in this crate: the body of an `async fn` is compiled in every
-/// crate that polls it.
-#[inline(never)]
-fn run_boxed(env: Env, data: PathBuf, exit_with: Option<ProcessMark>) -> BoxFuture<'static, Result<(), KeeperError>> {
-    Box::pin(run(env, data, exit_with))
-}
-
-async fn run(env: Env, data: PathBuf, exit_with: Option<ProcessMark>) -> Result<(), KeeperError> {
-    open_files::raise();
-    let parent = exit_with.map(PinnedProcess::marked).transpose();
-    let parent = match parent.map_err(|source| KeeperError::Kernel { what: "watch the --exit-with process", source })? {
-        None => None,
-        Some(Some(parent)) => Some(parent),
-        Some(None) => return Ok(()), // the `exit_with` process has already exited
-    };
-    // `setsid` fails only if this process already leads a process group, as when it is started from a shell.
-    let _ = setsid();
-    set_child_subreaper(Some(getpid()))
-        .map_err(|source| KeeperError::Kernel { what: "adopt its orphaned descendants", source: source.into() })?;
-    let dir = data.join(KEEPER_DIR);
-    let _lock = match DataFolderLock::acquire(&SystemDisk, &dir) {
-        Err(StorageError::Locked { .. }) => return Err(KeeperError::Taken { folder: dir }),
-        lock => {
-            lock.map_err(|error| KeeperError::Folder { folder: dir.clone(), source: std::io::Error::other(error) })?
-        }
-    };
-    let listener = Listener::open(&env, &dir)?;
-    let server = Server::new(
-        env,
-        Backend::Programs(Directory {
-            work_dirs: WorkDirs::new(data.join(WORK_DIR)),
-            mark: reusable_sentry_mark(&data)?,
-        }),
-    );
-    tokio::select! {
-        () = server.serve(listener) => Ok(()),
-        Some(()) = OptionFuture::from(parent.as_ref().map(PinnedProcess::ended)) => Ok(()),
-    }
-}
-
-/// Runs a keeper with simulated programs until it is idle or shut down.
-pub(super) async fn run_simulated_keeper(
-    env: Env,
-    simulator: Arc<dyn ProgramSimulator>,
-    connections: mpsc::Receiver<Stream>,
-) {
-    let listener = Listener::in_memory(&env, connections);
-    Server::new(env, Backend::Simulated(simulator)).serve(listener).await;
-}
 
 /// How the keeper runs attempts.
 enum Backend {

@@ -73,7 +73,7 @@ impl Attempts {
         open.filter(|assign| assign.work.tool == *tool).nth(self.config.slots as usize).is_some()
     }
 
-    /// Returns an attempt to the leader that got no slot.
+    /// Returns an attempt that got no slot to the leader.
     pub(super) fn return_from_keeper(
         &mut self,
         attempt: AttemptRef,

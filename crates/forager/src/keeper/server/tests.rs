@@ -6,6 +6,7 @@ use antfarm_env::{Environment, SystemEnvironment, Task};
 use antfarm_model::{Fence, GraphNo, NodeNo};
 use tokio::net::UnixStream;
 
+use super::work_dirs::WorkDirs;
 use super::*;
 use crate::attempt::{WorkerCall, WorkerLimits};
 

@@ -10,6 +10,9 @@ from .sandbox import isolate
 FUNCTIONS = ["noop", "chains", "latency"]
 SHAPES = ["all", "pure", "guarded", "chains", "pure_map", "guarded_map"]
 FAULTS = ["kill", "pause"]
+CONSENSUS = {"secure": False, "trials": 20, "seconds": 60, "clients": 64}
+# Queens close a connection after 10 s without a request.
+MAX_SETTLE_MS = 5000
 # For each system: its measurements, and its options with their defaults.
 SYSTEMS: dict[str, tuple[list[str], dict[str, int]]] = {
     "ray": (FUNCTIONS, {"tasks": 5000, "runs": 3, "trials": 300}),
@@ -17,10 +20,12 @@ SYSTEMS: dict[str, tuple[list[str], dict[str, int]]] = {
     "dask": (FUNCTIONS, {"tasks": 3000, "runs": 3, "trials": 300}),
     "celery": (FUNCTIONS, {"tasks": 5000, "runs": 3, "trials": 300}),
     "hyperqueue": (["program"], {"tasks": 3000, "runs": 3, "workers": 3, "slots": 8}),
-    "nomad": (["program", "jobs", *FAULTS], {"tasks": 200, "runs": 3, "slots": 24, "trials": 20}),
-    "etcd": (FAULTS, {"trials": 20, "heartbeat": 50, "election": 250}),
+    "hyperqueue_wheel": (["program"], {"tasks": 3000, "runs": 3, "workers": 3, "slots": 8}),
+    "spawn": (["program"], {"tasks": 3000, "runs": 3, "threads": 4}),
+    "nomad": (["program", "jobs", *FAULTS], {"tasks": 200, "runs": 3, "slots": 24, "trials": 20, "settle": 1000}),
+    "etcd": ([*FAULTS, "stability"], {**CONSENSUS, "settle": 1000, "heartbeat": 50, "election": 250}),
     "rclone": (["large", "small"], {"mib": 2048, "files": 10_000, "bytes": 4096, "runs": 3}),
-    "antfarm": (FAULTS, {"trials": 20}),
+    "antfarm": ([*FAULTS, "stability"], {**CONSENSUS, "settle": 3000}),
 }
 HELP = {
     "tasks": "tasks per throughput run",
@@ -28,6 +33,11 @@ HELP = {
     "trials": "round trips or faults",
     "workers": "number of workers",
     "slots": "concurrent tasks per worker",
+    "threads": "threads per core",
+    "secure": "use TLS between members and for clients",
+    "settle": "shortest idle time before a fault or the load, in ms",
+    "seconds": "duration of the load",
+    "clients": "concurrent writers of the load",
     "mib": "size of the large file in MiB",
     "files": "number of small files",
     "bytes": "size of each small file",
@@ -43,8 +53,13 @@ def main() -> None:
         system = systems.add_parser(name, help=", ".join(measurements))
         system.add_argument("measurement", choices=measurements)
         for option, default in defaults.items():
-            system.add_argument(f"--{option}", type=positive, default=default, help=f"{HELP[option]} ({default})")
+            if default is False:
+                system.add_argument(f"--{option}", action="store_true", help=HELP[option])
+            else:
+                system.add_argument(f"--{option}", type=positive, default=default, help=f"{HELP[option]} ({default})")
     options = parser.parse_args()
+    if getattr(options, "settle", 0) > MAX_SETTLE_MS:
+        parser.error(f"--settle must be at most {MAX_SETTLE_MS}, or the servers close the client's idle connections")
     isolate()
     output = os.fdopen(os.dup(1), "w")
     with open("stdout.log", "wb") as log:  # Some systems print banners.

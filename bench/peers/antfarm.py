@@ -1,41 +1,66 @@
-"""Antfarm: three idle queens with default settings, under the same probe as the other systems."""
+"""Antfarm: three queens with default timeouts, under the same clients as the other systems."""
 
+import os
+import re
+import ssl
 from argparse import Namespace
 from pathlib import Path
-from subprocess import Popen, check_output
+from subprocess import Popen
 
 from .failover import MEMBERS, failover
-from .rest import request
-from .sandbox import start
-from .timing import Result
+from .rest import Server
+from .sandbox import output, start
+from .stability import stability
+from .timing import Result, until
 
-HTTP_PORT, RAFT_PORT = 7101, 7201
+BINARY = os.environ.get("ANTFARM_BIN", "antfarm")
+HOSTS = [f"127.0.0.{member + 1}" for member in MEMBERS]
+HTTP_PORT = 7101
+SLOTS = 256
+# Minutes of full load would otherwise fill the queens' memory with finished graphs.
+RETENTION = '[retention]\nfinished = "5s"\ndedupe_window = "5s"\n'
 
 
 def measure(options: Namespace) -> Result:
-    result = failover(Antfarm(), options.measurement, options.trials)
-    return {"version": check_output(["antfarm", "--version"], text=True).split()[1], **result}
+    if options.measurement == "stability":
+        cluster = Antfarm(options.secure, RETENTION)
+        cluster.start_forager()
+        result = stability(cluster, cluster.term, options)
+    else:
+        result = failover(Antfarm(options.secure), options)
+    return {"version": output(BINARY, "--version").split()[1], "secure": options.secure, **result}
 
 
 class Antfarm:
     retry_s = 0.005
 
-    def __init__(self) -> None:
+    def __init__(self, secure: bool, queen_settings: str = "") -> None:
+        output(BINARY, "cluster", "init", "--queen", *HOSTS, "--forager", "forager", "--out", "cluster")
+        for config in Path("cluster").glob("*/*.toml"):
+            text = config.read_text().replace("/var/lib/antfarm", str(config.parent.absolute() / "data"))
+            if not secure:
+                text = re.sub(r"\[(tls|auth|repair)\]\n(.+\n)+", "", text).replace("https:", "http:")
+            text = re.sub(r"\nslots = \d+", f"\nslots = {SLOTS}", text)
+            config.write_text(text + queen_settings if config.stem == "queen" else text)
+        [token] = re.findall(r"ANTFARM_TOKEN=(\S+)", Path("cluster/client.env").read_text())
+        tls = ssl.create_default_context(cafile="cluster/ca.pem") if secure else None
+        self.servers = [Server(HTTP_PORT, host, tls, token if secure else None) for host in HOSTS]
         self.processes = [self.start(member) for member in MEMBERS]
 
     def start(self, member: int) -> Popen[bytes]:
-        members = ", ".join(
-            f'{{ id = {other + 1}, http = "127.0.0.1:{HTTP_PORT + other}", raft = "127.0.0.1:{RAFT_PORT + other}" }}'
-            for other in MEMBERS
-        )
-        name = f"queen{member}"
-        config = Path(f"{name}.toml")
-        config.write_text(f'id = {member + 1}\ncluster_id = "peers"\ndata_dir = "{name}"\ninitial_members = [{members}]')
-        return start(name, ["antfarm", "queen", "run", "--config", str(config)])
+        return start(f"queen{member}", [BINARY, "queen", "run", "--config", f"cluster/{HOSTS[member]}/queen.toml"])
+
+    def start_forager(self) -> None:
+        start("forager", [BINARY, "forager", "run", "--config", "cluster/forager/forager.toml"])
+        until("a write", lambda: self.servers[0].request(*self.write_request("first")))
+        until("the forager", lambda: self.servers[0].request("/v1/graphs/first")["state"] == "succeeded")
 
     def leader(self) -> list[int]:
-        leaders = {request(HTTP_PORT + member, "/v1/cluster?scope=member")["leader"] for member in MEMBERS}
+        leaders = {server.request("/v1/cluster?scope=member")["leader"] for server in self.servers}
         return [member for member in MEMBERS if leaders == {member + 1}]
 
-    def write(self, member: int, key: str) -> None:
-        request(HTTP_PORT + member, "/v1/graphs", {"id": key, "nodes": {"only": {"tool": "noop"}}})
+    def term(self) -> int:
+        return max(int(server.request("/v1/cluster?scope=member")["term"]) for server in self.servers)
+
+    def write_request(self, key: str) -> tuple[str, object]:
+        return "/v1/graphs", {"id": key, "nodes": {"only": {"tool": "noop"}}}

@@ -5,20 +5,28 @@ import random
 import signal
 import threading
 import time
+from argparse import Namespace
 from collections.abc import Callable
 from contextlib import suppress
 from itertools import cycle
 from subprocess import Popen
 from typing import Protocol
 
+from .rest import Server
 from .timing import Result, percentiles, until
 
 MEMBERS = range(3)
-SETTLE_S = (1.0, 2.0)
+# The connections that are opened before a fault last for this much of the outage.
+PREPARED_S = 0.7
+# The interval between writes that must connect first. TLS handshakes would otherwise saturate the client.
+CONNECTING_RETRY_S = 0.025
+# Adaptive timeouts would count a leader that returns sooner as jitter.
+MIN_PAUSE_S = 0.6
 
 
 class Cluster(Protocol):
     retry_s: float
+    servers: list[Server]
     processes: list[Popen[bytes]]
 
     def start(self, member: int) -> Popen[bytes]:
@@ -27,12 +35,13 @@ class Cluster(Protocol):
     def leader(self) -> list[int]:
         """Returns the leader if all members are healthy and agree on it, otherwise an empty list."""
 
-    def write(self, member: int, key: str) -> None:
-        """Commits a write through a member, or raises OSError."""
+    def write_request(self, key: str) -> tuple[str, object]:
+        """Returns the path and body of a POST that commits a write."""
 
 
-def failover(cluster: Cluster, fault: str, trials: int, placed: Callable[[int, str], object] | None = None) -> Result:
+def failover(cluster: Cluster, options: Namespace, placed: Callable[[int, str], object] | None = None) -> Result:
     """Times each fault until the first write, and then until `placed(member, key)` is true."""
+    fault, trials, unprepared = options.measurement, options.trials, 0
     samples: dict[str, list[float]] = {}
 
     def probe(members: list[int], key: str, started: float) -> dict[str, float]:
@@ -46,19 +55,33 @@ def failover(cluster: Cluster, fault: str, trials: int, placed: Callable[[int, s
         until("a leader", cluster.leader)
         for member in MEMBERS:  # A member that has just rejoined must serve requests before the next fault.
             probe([member], f"check-{trial}-{member}", 0)
-        time.sleep(random.uniform(*SETTLE_S))
-        [leader] = until("a leader", cluster.leader)
+        [leader] = until("a stable leader", lambda: settle(cluster, options.settle / 1000))
+        survivors = [member for member in MEMBERS if member != leader]
         process, started = cluster.processes[leader], time.monotonic()
         process.send_signal(signal.SIGKILL if fault == "kill" else signal.SIGSTOP)
         os.waitid(os.P_PID, process.pid, os.WEXITED | os.WSTOPPED | os.WNOWAIT)  # It must not commit the next write.
-        for name, duration in probe([m for m in MEMBERS if m != leader], f"trial-{trial}", started).items():
+        for name, duration in probe(survivors, f"trial-{trial}", started).items():
             samples.setdefault(name, []).append(duration)
+        unprepared += not all(cluster.servers[member].spare for member in survivors)
+        for server in cluster.servers:
+            server.open_spares(0)
         if fault == "kill":
             process.wait()
             cluster.processes[leader] = cluster.start(leader)
         else:
+            time.sleep(max(started + MIN_PAUSE_S - time.monotonic(), 0))
             process.send_signal(signal.SIGCONT)
-    return {"trials": trials, **{name: percentiles(durations) for name, durations in samples.items()}}
+    times = {name: percentiles(durations) for name, durations in samples.items()}
+    return {"trials": trials, "trials_out_of_connections": unprepared, **times}
+
+
+def settle(cluster: Cluster, idle_s: float) -> list[int]:
+    """Connects to the followers and then leaves the cluster idle. Returns the leader, unless it has changed."""
+    leader = until("a leader", cluster.leader)
+    for member, server in enumerate(cluster.servers):
+        server.open_spares(0 if member in leader else round(PREPARED_S / cluster.retry_s / (len(MEMBERS) - 1)))
+    time.sleep(idle_s + random.random())  # Faults must hit every phase of the timers.
+    return leader if cluster.leader() == leader else []
 
 
 def first_write(cluster: Cluster, members: list[int], key: str) -> tuple[int, float]:
@@ -68,12 +91,15 @@ def first_write(cluster: Cluster, members: list[int], key: str) -> tuple[int, fl
 
     def attempt(member: int) -> None:
         with suppress(OSError):
-            cluster.write(member, key)
+            cluster.servers[member].request(*cluster.write_request(key))
             successes.append((member, time.monotonic()))
 
     def retry() -> list[tuple[int, float]]:
         if not successes:
-            threading.Thread(target=attempt, args=[next(targets)], daemon=True).start()
+            member = next(targets)
+            interval_s = cluster.retry_s if cluster.servers[member].spare else CONNECTING_RETRY_S
+            threading.Thread(target=attempt, args=[member], daemon=True).start()
+            time.sleep(interval_s)
         return successes
 
-    return until("a write", retry, cluster.retry_s)[0]
+    return until("a write", retry, 0)[0]

@@ -1,11 +1,15 @@
 """The measurements for systems whose tasks are Python functions."""
 
+import random
+import time
 from argparse import Namespace
 from collections.abc import Callable
 
 from .timing import WARM_UP_TASKS, Result, percentiles, seconds, throughput
 
 CHAIN_LENGTH = 10
+# `antfarm bench latency` pauses up to this long between tasks.
+MAX_PAUSE_S = 0.005
 
 
 def measure_functions(
@@ -18,4 +22,9 @@ def measure_functions(
         tasks = max(options.tasks // CHAIN_LENGTH, 1) * CHAIN_LENGTH
         return throughput(lambda count: chains(count // CHAIN_LENGTH), tasks, options.runs)
     flat(WARM_UP_TASKS)
-    return {"trials": options.trials, "round_trip": percentiles([seconds(one) for _ in range(options.trials)])}
+    unpaced = [seconds(one) for _ in range(options.trials)]
+    paced = []
+    for _ in range(options.trials):
+        time.sleep(random.uniform(0, MAX_PAUSE_S))
+        paced.append(seconds(one))
+    return {"trials": options.trials, "round_trip": percentiles(unpaced), "paced": percentiles(paced)}

@@ -4,7 +4,7 @@ import os
 import subprocess
 from argparse import Namespace
 
-from .sandbox import start
+from .sandbox import output, start
 from .timing import Result, throughput, until
 
 
@@ -24,4 +24,4 @@ def measure(options: Namespace) -> Result:
 
 
 def hq(*arguments: str) -> str:
-    return subprocess.run(["hq", *arguments], capture_output=True, text=True, check=True).stdout
+    return output("hq", *arguments)

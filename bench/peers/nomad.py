@@ -6,8 +6,10 @@ from uuid import uuid4
 
 from .failover import MEMBERS, failover
 from .nomad_agents import HTTP_PORT, RPC_PORT, TASK_MB, TASK_MHZ, start_client, start_server
-from .rest import request
+from .rest import Server, request
 from .timing import Result, throughput, until
+
+WRITE_TIMEOUT_S = 30
 
 
 def measure(options: Namespace) -> Result:
@@ -16,7 +18,7 @@ def measure(options: Namespace) -> Result:
     start_client(options.slots)
     until("the client", lambda: any(node["Status"] == "ready" for node in request(HTTP_PORT, "/v1/nodes")))
     if options.measurement in ("kill", "pause"):
-        result = failover(cluster, options.measurement, options.trials, placed)
+        result = failover(cluster, options, placed)
     else:
         as_one_job = options.measurement == "program"
         result = throughput(lambda tasks: run(leader, tasks, as_one_job), options.tasks, options.runs, warm_up=4)
@@ -28,6 +30,7 @@ class Nomad:
     retry_s = 0.025
 
     def __init__(self) -> None:
+        self.servers = [Server(HTTP_PORT + member, timeout_s=WRITE_TIMEOUT_S) for member in MEMBERS]
         self.processes = [self.start(member) for member in MEMBERS]
 
     def start(self, member: int) -> Popen[bytes]:
@@ -38,14 +41,14 @@ class Nomad:
         voters = sum(server["Voter"] for server in request(HTTP_PORT, "/v1/operator/raft/configuration")["Servers"])
         return [member for member in MEMBERS if voters == len(MEMBERS) and leaders == {f"127.0.0.1:{RPC_PORT + member}"}]
 
-    def write(self, member: int, key: str) -> None:
-        submit(member, key, 1)
+    def write_request(self, key: str) -> tuple[str, object]:
+        return submission(key, 1)
 
 
 def run(member: int, tasks: int, as_one_job: bool) -> None:
     prefix = uuid4().hex
     for job, count in enumerate([tasks] if as_one_job else [1] * tasks):
-        submit(member, f"{prefix}-{job}", count)
+        request(HTTP_PORT + member, *submission(f"{prefix}-{job}", count), WRITE_TIMEOUT_S)
 
     def complete() -> bool:
         jobs = request(HTTP_PORT + member, f"/v1/jobs?prefix={prefix}")
@@ -57,7 +60,7 @@ def run(member: int, tasks: int, as_one_job: bool) -> None:
     until("the jobs", complete, 0.1, 3600)
 
 
-def submit(member: int, name: str, count: int) -> None:
+def submission(name: str, count: int) -> tuple[str, object]:
     task = {
         "Name": "true",
         "Driver": "raw_exec",
@@ -68,7 +71,7 @@ def submit(member: int, name: str, count: int) -> None:
     group = {"Name": "true", "Count": count, "Tasks": [task], "EphemeralDisk": {"SizeMB": 10}}
     job = {"ID": name, "Type": "batch", "TaskGroups": [group]}
     # EnforceIndex rejects a job that exists, so late retries add no evaluations.
-    request(HTTP_PORT + member, "/v1/jobs", {"Job": job, "EnforceIndex": True, "JobModifyIndex": 0}, timeout_s=30)
+    return "/v1/jobs", {"Job": job, "EnforceIndex": True, "JobModifyIndex": 0}
 
 
 def placed(member: int, name: str) -> object:

@@ -28,6 +28,8 @@ def isolate() -> None:
         bench = Path(__file__).parent.parent
         packages = os.pathsep.join([str(bench), str(bench.parent / "python" / "src")])
         env = os.environ | {INSIDE: "1", "HOME": folder, "TMPDIR": folder, "PATH": path, "PYTHONPATH": packages}
+        if binary := shutil.which(env.get("ANTFARM_BIN", "")):
+            env["ANTFARM_BIN"] = os.path.abspath(binary)
         command = [*UNSHARE, sys.executable, "-B", "-m", "peers", *sys.argv[1:]]
         # Leaving this block closes the pipe and waits, so no process outlives the directory.
         with subprocess.Popen(command, stdin=subprocess.PIPE, cwd=folder, env=env, start_new_session=True) as child:
@@ -46,7 +48,20 @@ def exit_with_parent() -> None:
 
 def start(name: str, command: list[str], user: int | None = None) -> subprocess.Popen[bytes]:
     """Starts a program from PATH, with its output in NAME.log."""
-    if not shutil.which(command[0]):
-        sys.exit(f"cannot find {command[0]} on PATH")
+    require(command[0])
     with open(f"{name}.log", "ab") as log:
         return subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=log, stderr=log, user=user, group=user)
+
+
+def output(*command: str) -> str:
+    """Runs a program to its end, and exits with its error output if it fails."""
+    require(command[0])
+    finished = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False)
+    if finished.returncode:
+        sys.exit(f"{' '.join(command)} exited with status {finished.returncode}:\n{finished.stderr}")
+    return finished.stdout
+
+
+def require(program: str) -> None:
+    if not shutil.which(program):
+        sys.exit(f"cannot find {program} on PATH")

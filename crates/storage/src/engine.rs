@@ -108,6 +108,11 @@ pub trait LogEngine: Send + Sync + 'static {
     /// The range of readable records.
     fn bounds(&self) -> Bounds;
 
+    /// Whether the records from `index` on are known to be in memory, so that reading them does not wait for the disk.
+    fn is_cached(&self, _index: u64) -> bool {
+        false
+    }
+
     /// Removes the records after `index`, or all of them for `None`. It is not an error if there are none.
     fn truncate_after(&self, index: Option<u64>, on_durable: OnDurable);
 

@@ -158,6 +158,10 @@ impl LogEngine for MemoryEngine {
         Ok(inner.view.cached(extent.from, extent.to))
     }
 
+    fn is_cached(&self, _: u64) -> bool {
+        true
+    }
+
     fn bounds(&self) -> Bounds {
         self.lock().view.bounds()
     }

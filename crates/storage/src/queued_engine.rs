@@ -112,6 +112,10 @@ impl LogEngine for QueuedEngine {
         self.store.read(&self.queue, from, to, max_bytes)
     }
 
+    fn is_cached(&self, index: u64) -> bool {
+        index >= self.queue.state().view.first_cached()
+    }
+
     fn bounds(&self) -> Bounds {
         self.queue.state().view.bounds()
     }

@@ -145,7 +145,7 @@ impl View {
         let bounds = self.bounds();
         let from = from.max(bounds.first);
         let to = to.min(bounds.next());
-        let memory_from = bounds.next() - self.recent.len() as u64;
+        let memory_from = self.first_cached();
         let mut end = from;
         let mut bytes = 0;
         while end < to {
@@ -158,9 +158,14 @@ impl View {
         Extent { from, memory_from: memory_from.clamp(from, end), to: end }
     }
 
+    /// The index from which all records are cached in memory.
+    pub(crate) fn first_cached(&self) -> u64 {
+        self.bounds().next() - self.recent.len() as u64
+    }
+
     /// The records in `from..to`, which must be cached in memory.
     pub(crate) fn cached(&self, from: u64, to: u64) -> Vec<Record> {
-        let memory_from = self.bounds().next() - self.recent.len() as u64;
+        let memory_from = self.first_cached();
         let payload = |index| self.recent[offset(index, memory_from)].1.clone();
         (from..to).map(|index| Record { index, payload: payload(index) }).collect()
     }

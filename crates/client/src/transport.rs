@@ -118,6 +118,14 @@ impl NoAnswer {
 /// The maximum number of idle connections kept per queen, so that concurrent requests need no new handshakes.
 const MAX_IDLE: usize = 64;
 
+/// How long a request waits for an idle connection whose task is still finishing the last response.
+const READY_TIMEOUT: Duration = Duration::from_millis(20);
+
+/// For this long after a queen was found down, requests share the connections to the others instead of opening more.
+/// Their handshakes would delay the election that they wait for.
+const SHARING_PERIOD: Duration = Duration::from_millis(30);
+const SHARING_POLL_INTERVAL: Duration = Duration::from_millis(1);
+
 type Sender = SendRequest<Full<Bytes>>;
 
 /// Idle connections by address, the most recently used last.
@@ -138,6 +146,7 @@ pub(crate) struct Transport {
     net: Net,
     token: Option<TokenSecret>,
     idle: Arc<Mutex<IdleConnections>>,
+    sharing_until: Arc<Mutex<Option<Instant>>>,
     /// Whether any queen has ever responded.
     answered: Arc<AtomicBool>,
     position: Arc<Mutex<Option<ReportedPosition>>>,
@@ -147,7 +156,15 @@ impl Transport {
     pub(crate) fn new(env: Env, net: Net, token: Option<String>) -> Self {
         // A token that was read from a file may end with a line break.
         let token = token.map(|token| token.trim().to_owned().into());
-        Self { env, net, token, idle: Arc::default(), answered: Arc::default(), position: Arc::default() }
+        Self {
+            env,
+            net,
+            token,
+            idle: Arc::default(),
+            sharing_until: Arc::default(),
+            answered: Arc::default(),
+            position: Arc::default(),
+        }
     }
 
     /// Sends a request and reads the whole response. The caller must apply a timeout.
@@ -220,9 +237,8 @@ impl Transport {
         ask: &Ask,
         copies: Copies,
     ) -> Result<(Response<Incoming>, Sender, bool), NoAnswer> {
-        let kept = self.lock_idle().get_mut(server).and_then(Vec::pop);
         let mut was_sent = false;
-        if let Some(mut sender) = kept.filter(SendRequest::is_ready) {
+        if let Some(mut sender) = self.take_idle(server).await {
             // If this request gets no response, close the queen's other idle connections, because they may be dead too.
             let drop_idle = DropIdle { transport: self, server };
             match sender.try_send_request(self.request(server, ask)?).await {
@@ -245,8 +261,23 @@ impl Transport {
         Ok((response, sender, was_sent))
     }
 
+    async fn take_idle(&self, server: &str) -> Option<Sender> {
+        let until = *self.sharing_until.lock().unwrap_or_else(PoisonError::into_inner);
+        // An empty list means that other requests have taken this queen's connections.
+        while until.is_some_and(|until| Instant::now() < until) && self.lock_idle().get(server)?.is_empty() {
+            tokio::time::sleep(SHARING_POLL_INTERVAL).await;
+        }
+        let mut sender = self.lock_idle().get_mut(server)?.pop()?;
+        tokio::time::timeout(READY_TIMEOUT, sender.ready()).await.ok()?.ok()?;
+        Some(sender)
+    }
+
     async fn connect(&self, server: &str) -> Result<Sender, NoAnswer> {
         let stream = self.net.connect(base_url::split(server).0).await;
+        if stream.is_err() {
+            self.lock_idle().remove(server);
+            *self.sharing_until.lock().unwrap_or_else(PoisonError::into_inner) = Some(Instant::now() + SHARING_PERIOD);
+        }
         let stream = stream.map_err(|error| NoAnswer {
             is_untrusted: antfarm_tls::is_refusal(&error),
             ..NoAnswer::not_sent(&error)
@@ -336,9 +367,6 @@ mod tests {
         for _ in 0..4 {
             let one = async || transport.ask(&server, &ask, Copies::Harmless).await.is_ok();
             assert_eq!(tokio::join!(one(), one(), one()), (true, true, true));
-            while !transport.lock_idle()[&server].iter().all(SendRequest::is_ready) {
-                tokio::task::yield_now().await;
-            }
         }
         assert_eq!(accepted.load(Ordering::Relaxed), 3);
     }

@@ -28,6 +28,7 @@ pub(super) fn secret(plan: &Plan) -> Option<&'static str> {
 
 pub(super) fn options(secret: Option<&str>) -> QueenOptions {
     let mut options = QueenOptions::default();
+    options.adaptive_timeouts = true;
     options.auth_enabled = secret.is_some();
     options.bootstrap_token_sha256 = secret.map(|secret| TokenHash::of(secret.as_bytes()).to_string());
     options

@@ -18,3 +18,6 @@ pub const POSITION: &str = "antfarm-position";
 
 /// On responses to a duplicate request, which replay the stored response to the original.
 pub const REPEATED: &str = "antfarm-repeated";
+
+/// On a submission: how long the response may wait for the graph to finish, such as `200ms`. Older queens ignore it.
+pub const WAIT: &str = "antfarm-wait";

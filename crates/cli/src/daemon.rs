@@ -293,9 +293,9 @@ pub(crate) fn raise_open_files() -> u64 {
     now.unwrap_or(u64::MAX)
 }
 
-/// The number of consensus threads. The state machine can block one thread and a snapshot another, which leaves the
-/// third free for Raft. More threads would only add wake-ups.
-const CONSENSUS_THREADS: usize = 3;
+/// The number of consensus threads. Entries are applied and files are read on the runtime's blocking threads, so more
+/// workers would only wake each other.
+const CONSENSUS_THREADS: usize = 1;
 
 /// A dedicated runtime for consensus, so that a queen's other work cannot delay a heartbeat or a vote.
 pub(crate) struct ConsensusThreads(Option<Runtime>);

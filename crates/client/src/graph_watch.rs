@@ -2,12 +2,14 @@
 
 use std::time::Duration;
 
-use antfarm_api::{Change, GraphState, InstanceState};
+use antfarm_api::{Change, GraphState, InstanceState, Operation, headers};
+use bytes::Bytes;
 use tokio::time::Instant;
 
 use crate::client::{Client, Submitted};
 use crate::error::ClientError;
 use crate::events::{EventStream, WatchedEvent};
+use crate::transport::Ask;
 use crate::views::{GraphFlow, GraphView};
 
 /// How long an established watch keeps retrying while no queen or no leader responds.
@@ -51,6 +53,18 @@ impl Client {
     /// Watches a graph, starting from the response to its submission.
     pub fn watch_submitted(&self, submitted: Submitted) -> GraphWatch {
         GraphWatch::from(self.clone(), submitted.graph, submitted.index)
+    }
+
+    /// Like [`Client::submit`], but the queen delays its response by up to 200 ms while the graph runs. A graph that
+    /// finishes by then needs no second request. Queens before 0.2.0 respond at once.
+    pub async fn submit_and_wait_briefly(
+        &self,
+        document: impl Into<Bytes>,
+        kind: &'static str,
+    ) -> Result<Submitted, ClientError> {
+        let mut ask = Ask::post(Operation::SubmitGraph.path(), document, kind);
+        ask.headers.push((headers::WAIT, "200ms".to_owned()));
+        self.send_graph(&ask).await
     }
 }
 

@@ -14,7 +14,7 @@ use antfarm_model::TokenHash;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use self::http::problem::Problem;
-use self::http::{authenticate, authorize, download, forward, locks, once, pool};
+use self::http::{authenticate, authorize, download, forward, locks, once};
 use self::resources::cluster::{backup, digest};
 use self::resources::nodes::{files::listings::Listings, logs};
 use self::resources::{archive, bundles, store::prune};
@@ -67,7 +67,8 @@ pub(crate) struct Parts {
     event_streams: Arc<Semaphore>,
     watchers: Arc<Semaphore>,
     relays: Arc<Semaphore>,
-    pool: pool::Pool,
+    /// Held by the forwarded request whose turn it is to open a connection.
+    handshake: Semaphore,
     latest_probe: forward::LatestProbe,
     digest: Arc<digest::Digest>,
     bootstrap_token: Option<TokenHash>,
@@ -107,7 +108,7 @@ impl Api {
             event_streams: Arc::new(Semaphore::new(MAX_EVENT_STREAMS)),
             watchers: Arc::new(Semaphore::new(connections - connections / 4)),
             relays: Arc::new(Semaphore::new(connections)),
-            pool: pool::Pool::default(),
+            handshake: Semaphore::new(1),
             latest_probe: forward::LatestProbe::default(),
             digest: Arc::default(),
         };

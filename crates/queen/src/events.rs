@@ -84,7 +84,10 @@ impl Events {
     /// missed wakeup, subscribe before reading the state.
     pub(crate) fn watch_graph(&self, graph: GraphNo) -> watch::Receiver<()> {
         let mut waiters = self.0.waiters.lock().unwrap_or_else(PoisonError::into_inner);
-        waiters.retain(|_, waiter| waiter.receiver_count() > 0);
+        // Abandoned entries are removed only as the map doubles, so that a wait costs no more beside many others.
+        if waiters.len().is_power_of_two() {
+            waiters.retain(|_, waiter| waiter.receiver_count() > 0);
+        }
         waiters.entry(graph).or_insert_with(|| watch::Sender::new(())).subscribe()
     }
 

@@ -290,6 +290,8 @@ impl Metrics {
         page.gauge("antfarm_is_leader", help, u64::from(self.leads(epoch)));
         page.gauge("antfarm_state_bytes", "Memory used by the replicated state, in bytes.", state_bytes);
         gauges::add(&mut page, shared, &status);
+        let help = "Time without a message from the leader after which this queen reports it as failed.";
+        page.gauge("antfarm_leader_silence_limit_seconds", help, shared.replica.silence_limit());
         files::add(&mut page, shared);
         shared.replica.read(|state| schedules::add(&mut page, state, WallTime(shared.env.wall_ms())));
         shared.replica.read(|state| drills::add(&mut page, state, WallTime(shared.env.wall_ms())));

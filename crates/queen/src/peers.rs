@@ -1,5 +1,7 @@
 //! HTTP requests from this queen to the other members.
 
+pub(crate) mod pool;
+
 use std::time::Duration;
 
 use antfarm_api::Operation;
@@ -7,7 +9,7 @@ use antfarm_api::views::{History, LocalStatus};
 use antfarm_model::MemberId;
 use axum::body::Body;
 use axum::extract::Request;
-use axum::http::{HeaderMap, HeaderName, HeaderValue, Uri, Version, header};
+use axum::http::{HeaderMap, HeaderName, HeaderValue, Method, Uri, Version, header};
 use http_body_util::{BodyExt, Limited};
 use hyper::client::conn::http1::{SendRequest, handshake};
 use hyper_util::rt::TokioIo;
@@ -70,18 +72,40 @@ impl Shared {
         path: &str,
         time_limit: Duration,
     ) -> Option<hyper::Response<hyper::body::Incoming>> {
-        let exchange = async {
-            let mut sender = self.connect_to(address).await?;
-            let request = Request::get(path).body(Body::empty()).ok()?;
-            sender.send_request(readdressed(request, address)?).await.ok()
+        let member = *self.replica.members().borrow().iter().find(|(_, member)| member.http == address)?.0;
+        self.read_from(member, (Method::GET, path), time_limit).await
+    }
+
+    /// Sends a request without effects to another member, on a new connection if an idle one fails.
+    pub(crate) async fn read_from(
+        &self,
+        member: MemberId,
+        (method, path): (Method, &str),
+        time_limit: Duration,
+    ) -> Option<hyper::Response<hyper::body::Incoming>> {
+        let (to, method) = (&self.destination(member)?, &method);
+        let send = |sender: Option<SendRequest<Body>>| async move {
+            let (mut sender, request) =
+                (sender?, Request::builder().method(method).uri(path).body(Body::empty()).ok()?);
+            let response = sender.send_request(readdressed(request, &to.address)?).await.ok()?;
+            self.pool.keep(to, sender);
+            Some(response)
         };
-        let replica = &self.replica;
-        let member = *replica.members().borrow().iter().find(|(_, member)| member.http == address)?.0;
-        tokio::select! {
+        let exchange = async {
+            match send(self.pool.take(to)).await {
+                None => send(self.connect_to(&to.address).await).await,
+                response => response,
+            }
+        };
+        let response = tokio::select! {
             biased;
             response = exchange => response,
-            () = replica.peer_timeout(member, time_limit) => None,
+            () = self.replica.peer_timeout(member, time_limit) => None,
+        };
+        if response.is_none() {
+            self.pool.clear(to);
         }
+        response
     }
 
     pub(crate) async fn connect_to(&self, address: &str) -> Option<SendRequest<Body>> {

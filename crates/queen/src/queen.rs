@@ -27,6 +27,7 @@ use crate::faults::{Faults, ProcessFault};
 use crate::history;
 use crate::leader;
 use crate::metrics::Metrics;
+use crate::peers::pool::Pool;
 use crate::proposal_queue::ProposalQueue;
 use crate::sessions::Sessions;
 use crate::settings::ClusterSettings;
@@ -126,9 +127,9 @@ impl Queen {
             Some(tls) => tls.network(net, options.tls_allow_plaintext),
             None => net,
         });
-        let (replicated, theirs) = ((config.replica(), options.repair()), consensus.clone());
+        let (replicated, theirs) = ((config.replica(), options.repair(), options.silence_limit()), consensus.clone());
         let replica = consensus.within(async move {
-            Replica::start_with_repair::<R>(replicated, theirs, peers, engine, disk, &snapshots, max_level).await
+            Replica::start_with_options::<R>(replicated, theirs, peers, engine, disk, &snapshots, max_level).await
         });
         start_services(env, (net, tls), log, files, replica.await?, (config, options), faults).await
     }
@@ -169,6 +170,7 @@ fn start_services(
             net,
             tls,
             log,
+            pool: Pool::default(),
             replica,
             proposal_queue,
             events,

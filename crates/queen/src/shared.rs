@@ -3,7 +3,7 @@
 use std::sync::{Arc, PoisonError, RwLock};
 
 use antfarm_env::{Env, Net};
-use antfarm_model::FeatureLevel;
+use antfarm_model::{FeatureLevel, WallTime};
 use antfarm_replication::Replica;
 use antfarm_scheduler::{Command, Liveness, Now};
 use antfarm_storage::LogEngine;
@@ -16,6 +16,7 @@ use crate::events::Events;
 use crate::faults::Faults;
 use crate::history::Recorder;
 use crate::metrics::Metrics;
+use crate::peers::pool::Pool;
 use crate::proposal_queue::ProposalQueue;
 use crate::sessions::Sessions;
 use crate::settings::ClusterSettings;
@@ -34,6 +35,7 @@ pub(crate) struct Parts {
     /// The network, wrapped in TLS if `tls` is set.
     pub(crate) net: Net,
     pub(crate) tls: Option<Tls>,
+    pub(crate) pool: Pool,
     /// The Raft log, used here only for statistics. Only the replica writes to it.
     pub(crate) log: Arc<dyn LogEngine>,
     pub(crate) replica: Replica,
@@ -60,6 +62,11 @@ impl Shared {
     /// The latest forager liveness that the leader task published, with the time of publication. `None` on a follower.
     pub(crate) fn published_liveness(&self) -> Option<(Liveness, Now)> {
         self.liveness.read().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    /// The wall time of that publication, without a copy of every forager's liveness.
+    pub(crate) fn published_wall(&self) -> Option<WallTime> {
+        self.liveness.read().unwrap_or_else(PoisonError::into_inner).as_ref().map(|(_, now)| now.wall)
     }
 
     pub(crate) fn new(parts: Parts) -> Self {

@@ -326,7 +326,9 @@ impl RaftCore {
         // Skip a former leader that has stopped responding: waiting for its clock would prolong the failover.
         let (timing, now) = (&self.context.timing, self.context.env.monotonic());
         if self.context.leader_contact.leader() == Some(id)
-            && timing.seen_at(id).is_some_and(|at| now > at + timing.election_min)
+            && timing
+                .seen_at(id)
+                .is_some_and(|at| now > at + timing.silence_timeouts().ping_after.min(timing.election_min))
         {
             return None;
         }

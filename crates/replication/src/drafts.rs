@@ -6,7 +6,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, LazyLock, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use antfarm_env::Env;
@@ -20,9 +20,6 @@ use crate::feed::Feed;
 use crate::member::RaftMember;
 use crate::raft_id::RaftId;
 use crate::transport::{DraftQueryV1, Peers, Purpose, Request, Response};
-
-/// An inline graph up to this size is compiled on the state machine's task, and a larger graph on a blocking thread.
-const MAX_INLINE_BYTES: usize = 64 << 10;
 
 /// How long the leader waits for the other voters to compile an uploaded graph, after compiling the graph itself.
 const VOTERS_TIMEOUT: Duration = Duration::from_secs(1);
@@ -50,47 +47,45 @@ pub(crate) struct Drafting {
 struct PendingDraft {
     /// A channel that closes when the draft is ready.
     ready: watch::Receiver<()>,
-    /// The finished draft, until the submission consumes it.
-    draft: Arc<Mutex<Option<Draft>>>,
+    draft: Arc<LazyDraft>,
 }
+
+/// A draft that the first thread to need it builds. The submission takes it.
+type LazyDraft = LazyLock<Mutex<Option<Draft>>, Box<dyn FnOnce() -> Mutex<Option<Draft>> + Send>>;
 
 impl Drafting {
     pub(crate) fn new(env: Env, feed: Feed) -> Self {
         Self { env, feed, checked_index: Arc::default(), started: Arc::default() }
     }
 
-    /// Returns the drafts of the graphs that `entry` submits, waiting for unfinished drafts. Call before applying
+    /// Returns the drafts of the graphs that `entry` submits, and blocks until they are built. Call before applying
     /// `entry`.
-    pub(crate) async fn drafts_for(&self, entry: &Entry) -> Drafts {
+    pub(crate) fn drafts_for(&self, entry: &Entry) -> Drafts {
         let mut drafts = Drafts::default();
         for command in &entry.commands {
             let scheduled = command.scheduled_graph().cloned().map(GraphSource::Inline);
             let source = if let Command::Submit(source) = command { Some(source) } else { scheduled.as_ref() };
             let Some(source) = source else { continue };
-            if let Some(draft) = self.draft_of(source).await {
+            if let Some(draft) = self.draft_of(source) {
                 drafts.add(draft);
             }
         }
         drafts
     }
 
-    async fn draft_of(&self, source: &GraphSource) -> Option<Draft> {
+    fn draft_of(&self, source: &GraphSource) -> Option<Draft> {
         let parts = match source {
-            GraphSource::Inline(bytes) if bytes.len() <= MAX_INLINE_BYTES => {
-                return Some(Draft::read(vec![Arc::clone(bytes)]));
-            }
             GraphSource::Inline(bytes) => vec![Arc::clone(bytes)],
             GraphSource::Uploaded { upload, parts } => {
                 let started = self.started().remove(upload);
-                if let Some(mut pending) = started {
-                    let _ = pending.ready.changed().await; // returns when the sender is dropped
+                if let Some(pending) = started {
                     return pending.draft.lock().unwrap_or_else(PoisonError::into_inner).take();
                 }
                 // No draft was started because the parts came from a snapshot. `apply` reports missing parts.
                 self.feed.read(|state| state.uploaded(*upload, *parts))?
             }
         };
-        Some(self.env.blocking(move || Draft::read(parts)).await)
+        Some(Draft::read(parts))
     }
 
     /// Starts drafts for the uploads that `entry` completed, and drops the drafts of removed uploads. Call after
@@ -113,12 +108,12 @@ impl Drafting {
 
     fn begin(&self, upload: u64, parts: Vec<Arc<[u8]>>) {
         let (ready_sender, ready) = watch::channel(());
-        let pending = PendingDraft { ready, draft: Arc::default() };
+        let draft = Arc::new(LazyDraft::new(Box::new(|| Mutex::new(Some(Draft::read(parts))))));
+        let pending = PendingDraft { ready, draft };
         let (env, draft) = (self.env.clone(), Arc::clone(&pending.draft));
         self.started().insert(upload, pending);
         self.env.spawn(async move {
-            let read = env.blocking(move || Draft::read(parts)).await;
-            *draft.lock().unwrap_or_else(PoisonError::into_inner) = Some(read);
+            env.blocking(move || _ = LazyLock::force(&draft)).await;
             drop(ready_sender);
         });
     }

@@ -205,7 +205,7 @@ impl Failover {
         }
         self.probed = Some((view.vote, link_state));
         for attempt in 1..=PROBES {
-            match probe(&self.context, leader, &member.raft, view.vote.leader_id.term, attempt).await {
+            match probe(&self.context, &self.peers, leader, &member.raft, view.vote.leader_id.term, attempt).await {
                 // The leader is still connected, so the refusal came from a middlebox.
                 ProbeResult::Refused if self.context.links.link_state(leader).is_open => {
                     return self.election.withdraw();

@@ -79,7 +79,7 @@ pub use repair::{MemberRole, Redundancy, RepairConfig, Waiting};
 pub use replica::{ConfirmedLeadership, Pending, Replica};
 pub use simulated_runtime::{SimulatedRuntime, TaskOwner};
 pub use status::{Leadership, MemberStatus, ReplicaStatus};
-pub use timing::Latency;
+pub use timing::{Latency, SilenceLimit};
 pub use transport::ForeignQueen;
 
 /// The production runtime: tokio.

@@ -34,7 +34,7 @@ struct Known {
     seed: Option<[u64; 2]>,
     /// Current and former members. Empty if there is no log.
     members: BTreeSet<RaftId>,
-    /// The last member that opened a connection to send entries.
+    /// The last member that sent entries.
     source: Option<RaftId>,
 }
 

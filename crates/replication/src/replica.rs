@@ -28,7 +28,7 @@ use crate::regressions::LogRegression;
 use crate::repair::{Redundancy, RepairConfig, Waiting};
 use crate::runtime::Hooks;
 use crate::status::{Leadership, ReplicaStatus};
-use crate::timing::Latency;
+use crate::timing::{Latency, SilenceLimit};
 use crate::transport::{ForeignQueen, check_not_foreign};
 
 /// A running replica, shared by all clones. It runs until [`Replica::shutdown`] or a failure ([`Replica::failed`]).
@@ -73,14 +73,14 @@ impl Replica {
         snapshots: &Path,
         max_level: FeatureLevel,
     ) -> Result<Self, StartError> {
-        let config = (config, RepairConfig::default());
-        Self::start_with_repair::<R>(config, env, net, engine, disk, snapshots, max_level).await
+        let config = (config, RepairConfig::default(), SilenceLimit::Fixed);
+        Self::start_with_options::<R>(config, env, net, engine, disk, snapshots, max_level).await
     }
 
-    /// [`Replica::start_with_max_level`], with the settings for self-repair and spares.
+    /// [`Replica::start_with_max_level`], with the settings for self-repair, spares and silence detection.
     #[doc(hidden)]
-    pub async fn start_with_repair<R: AsyncRuntime>(
-        (config, repair): (ReplicaConfig, RepairConfig),
+    pub async fn start_with_options<R: AsyncRuntime>(
+        (config, repair, silence): (ReplicaConfig, RepairConfig, SilenceLimit),
         env: Env,
         net: Net,
         engine: Arc<dyn LogEngine>,
@@ -88,7 +88,8 @@ impl Replica {
         snapshots: &Path,
         max_level: FeatureLevel,
     ) -> Result<Self, StartError> {
-        crate::start::start(Hooks::of::<R>(), (config, repair, max_level), env, net, engine, disk, snapshots).await
+        crate::start::start(Hooks::of::<R>(), (config, repair, silence, max_level), env, net, engine, disk, snapshots)
+            .await
     }
 
     /// Calls `f` with the replicated state. `f` must return quickly, because no entry can be applied meanwhile.
@@ -176,6 +177,13 @@ impl Replica {
     /// The measured latency, to be added to timeouts that wait for other members.
     pub fn latency(&self) -> Latency {
         self.core.context().timing.latency()
+    }
+
+    /// How long a leader may currently be silent before this replica reports it as failed.
+    #[doc(hidden)]
+    pub fn silence_limit(&self) -> Duration {
+        let timeouts = self.core.context().timing.silence_timeouts();
+        timeouts.ping_after + timeouts.reply_within
     }
 
     /// A timer for a short request to `member` that starts now. Resolves after `base` plus three round trips. While the

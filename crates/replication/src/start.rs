@@ -35,7 +35,7 @@ use crate::runtime::Hooks;
 use crate::state_machine::StateMachine;
 use crate::status::Leadership;
 use crate::tasks::Tasks;
-use crate::timing::Timing;
+use crate::timing::{SilenceLimit, Timing};
 use crate::transport::{self, Context, Gate, Handler, LeaderContact, Links, NetworkFactory, Peers, ProcessStartV1};
 use crate::types::Types;
 use crate::watched_engine::WatchedEngine;
@@ -46,7 +46,7 @@ use crate::watched_engine::WatchedEngine;
 #[inline(never)]
 pub(crate) fn start(
     hooks: Hooks,
-    config: (ReplicaConfig, RepairConfig, FeatureLevel),
+    config: (ReplicaConfig, RepairConfig, SilenceLimit, FeatureLevel),
     env: Env,
     net: Net,
     engine: Arc<dyn LogEngine>,
@@ -57,7 +57,7 @@ pub(crate) fn start(
 }
 
 async fn assemble(
-    (config, repair, max_level): (ReplicaConfig, RepairConfig, FeatureLevel),
+    (config, repair, silence, max_level): (ReplicaConfig, RepairConfig, SilenceLimit, FeatureLevel),
     env: Env,
     net: Net,
     engine: Arc<dyn LogEngine>,
@@ -85,7 +85,7 @@ async fn assemble(
         refusals: watch::Sender::new(None),
         leader_contact: LeaderContact::new(env.clone()),
         links: Links::default(),
-        timing: Timing::new(env.clone(), &config, id),
+        timing: Timing::new(env.clone(), &config, silence, id),
         levels: Levels::new(max_level, engine.clone()),
         lineage: Lineage::default(),
         regressions: Regressions::default(),

@@ -6,7 +6,7 @@ use std::cell::Cell;
 use std::sync::{Condvar, Mutex, PoisonError, RwLock, RwLockReadGuard};
 use std::time::Duration;
 
-use tokio::runtime::{Handle, RuntimeFlavor};
+use crate::tasks::may_block;
 
 /// How long a reader blocks its tokio worker before the worker's other tasks move to another thread. Applying most
 /// entries takes far less time.
@@ -40,12 +40,11 @@ impl<T> StateLock<T> {
     }
 
     fn read(&self) -> RwLockReadGuard<'_, T> {
-        self.value.try_read().ok().or_else(|| self.wait_briefly()).unwrap_or_else(|| {
-            let wait = || self.value.read().unwrap_or_else(PoisonError::into_inner);
-            let has_workers =
-                Handle::try_current().is_ok_and(|runtime| runtime.runtime_flavor() == RuntimeFlavor::MultiThread);
-            if has_workers { tokio::task::block_in_place(wait) } else { wait() }
-        })
+        self.value
+            .try_read()
+            .ok()
+            .or_else(|| self.wait_briefly())
+            .unwrap_or_else(|| may_block(|| self.value.read().unwrap_or_else(PoisonError::into_inner)))
     }
 
     pub(crate) fn write<R>(&self, f: impl FnOnce(&mut T) -> R) -> R {

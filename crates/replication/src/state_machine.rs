@@ -1,6 +1,7 @@
 //! openraft's state machine: applies entries to the [`Feed`], replies to proposers and decides when a snapshot is due.
 
 use std::io;
+use std::sync::Arc;
 use std::time::Duration;
 
 use antfarm_env::Env;
@@ -8,7 +9,7 @@ use antfarm_model::{FeatureLevel, LogIndex, MemberId};
 use antfarm_planted::{Bug, planted};
 use antfarm_scheduler::{CodecError, Entry, Position};
 use antfarm_storage::SnapshotFiles;
-use futures_util::{Stream, StreamExt};
+use futures_util::{Stream, TryStreamExt};
 use openraft::storage::{EntryResponder, RaftStateMachine};
 use openraft::{EntryPayload, OptionalSend};
 
@@ -23,12 +24,14 @@ use crate::raft_id::RaftId;
 use crate::record::invalid;
 use crate::repair;
 use crate::snapshot::{self, RaftSnapshot, SnapshotBuilder, SnapshotContent};
+use crate::tasks::may_block;
 use crate::types::{EntryOutcome, LogId, Payload, SnapshotMeta, StoredMembership, Types};
 
 /// An operation that delays other entries for longer than this is logged.
 const SLOW_OPERATION: Duration = Duration::from_millis(20);
 
-/// The state machine of a replica.
+/// The state machine of a replica. A clone shares everything but the position, the membership and `since_snapshot`.
+#[derive(Clone)]
 pub(crate) struct StateMachine {
     feed: Feed,
     pub(crate) drafting: Drafting,
@@ -36,7 +39,7 @@ pub(crate) struct StateMachine {
     env: Env,
     floor_bytes: u64,
     last: Option<LogId>,
-    membership: StoredMembership,
+    membership: Arc<StoredMembership>,
     removed: Removed,
     lineage: Lineage,
     supported: FeatureLevel,
@@ -70,7 +73,7 @@ impl StateMachine {
             env,
             floor_bytes,
             last: None,
-            membership: StoredMembership::default(),
+            membership: Arc::default(),
             removed,
             lineage,
             supported,
@@ -80,7 +83,17 @@ impl StateMachine {
         }
     }
 
-    async fn apply_one(
+    fn apply_all(mut self, entries: Vec<EntryResponder<Types>>) -> io::Result<Self> {
+        for (entry, responder) in entries {
+            let answer = self.apply_one(entry.log_id, entry.payload)?;
+            if let Some(responder) = responder {
+                responder.send(answer);
+            }
+        }
+        Ok(self)
+    }
+
+    fn apply_one(
         &mut self,
         id: LogId,
         payload: EntryPayload<Payload, u64, crate::member::RaftMember>,
@@ -94,7 +107,7 @@ impl StateMachine {
                 // An entry that cannot be decoded is never skipped: the error stops this replica.
                 let entry = Entry::decode(&bytes).map_err(invalid)?;
                 entry.check_supported(self.supported).map_err(invalid)?;
-                let mut drafts = self.drafting.drafts_for(&entry).await;
+                let mut drafts = self.drafting.drafts_for(&entry);
                 let waited = self.env.monotonic().saturating_sub(began);
                 let (outcome, removed) = self.feed.apply(position, &entry, &mut drafts);
                 self.compaction.record(|usage| usage.applied_bytes += bytes.len() as u64);
@@ -115,7 +128,8 @@ impl StateMachine {
                 Ok(None)
             }
             EntryPayload::Membership(membership) => {
-                let before = std::mem::replace(&mut self.membership, StoredMembership::new(Some(id), membership));
+                let before =
+                    std::mem::replace(&mut self.membership, Arc::new(StoredMembership::new(Some(id), membership)));
                 self.skip_membership(position, &before);
                 self.publish_identity();
                 Ok(None)
@@ -187,13 +201,13 @@ impl StateMachine {
         self.compaction.on_snapshot_started();
         self.since_snapshot = 0;
         let began = self.env.monotonic();
-        let state = self.feed.read(antfarm_scheduler::State::snapshot);
+        let state = may_block(|| self.feed.read(antfarm_scheduler::State::snapshot));
         self.record_stall(began, "the state was copied for a snapshot");
         SnapshotBuilder {
             files: self.files.clone(),
             state: Some(state),
             last: self.last,
-            membership: self.membership.clone(),
+            membership: (*self.membership).clone(),
             compaction: self.compaction.clone(),
             env: self.env.clone(),
             times: self.snapshots.clone(),
@@ -206,23 +220,16 @@ impl RaftStateMachine<Types> for StateMachine {
     type SnapshotBuilder = SnapshotBuilder;
 
     async fn applied_state(&mut self) -> io::Result<(Option<LogId>, StoredMembership)> {
-        Ok((self.last, self.membership.clone()))
+        Ok((self.last, (*self.membership).clone()))
     }
 
-    async fn apply<S>(&mut self, mut entries: S) -> io::Result<()>
+    async fn apply<S>(&mut self, entries: S) -> io::Result<()>
     where
         S: Stream<Item = io::Result<EntryResponder<Types>>> + Unpin + OptionalSend,
     {
-        // tokio reserves the most recently woken task for this thread, and other threads cannot steal it. Yield to let
-        // the woken task run now, instead of after a long `apply`.
-        tokio::task::yield_now().await;
-        while let Some(item) = entries.next().await {
-            let (entry, responder) = item?;
-            let answer = self.apply_one(entry.log_id, entry.payload).await?;
-            if let Some(responder) = responder {
-                responder.send(answer);
-            }
-        }
+        // Even a small entry can take long, or wait for a reader, and must not delay a heartbeat or a vote.
+        let (machine, entries) = (self.clone(), entries.try_collect().await?);
+        *self = self.env.blocking(move || machine.apply_all(entries)).await?;
         Ok(())
     }
 
@@ -253,11 +260,11 @@ impl RaftStateMachine<Types> for StateMachine {
             }));
         }
         let applied = state.applied().index;
-        let former = self.feed.install(state);
+        let former = may_block(|| self.feed.install(state));
         self.drafting.clear(applied);
         self.free(former);
         self.last = meta.last_log_id;
-        self.membership = meta.last_membership.clone();
+        self.membership = Arc::new(meta.last_membership.clone());
         self.publish_identity();
         self.since_snapshot = 0;
         self.compaction.record(|usage| usage.snapshot_bytes = bytes);
@@ -265,8 +272,8 @@ impl RaftStateMachine<Types> for StateMachine {
     }
 
     async fn get_current_snapshot(&mut self) -> io::Result<Option<RaftSnapshot>> {
-        let Some(file) = self.files.latest().map_err(io::Error::other)? else { return Ok(None) };
-        let (meta, _) = snapshot::open(&self.files, &file)?;
+        let Some(file) = may_block(|| self.files.latest()).map_err(io::Error::other)? else { return Ok(None) };
+        let (meta, _) = may_block(|| snapshot::open(&self.files, &file))?;
         Ok(Some(RaftSnapshot { meta, snapshot: SnapshotContent::File(file) }))
     }
 }

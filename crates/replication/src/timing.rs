@@ -2,12 +2,15 @@
 //!
 //! Only liveness depends on these values. Leases and linearizable reads use openraft's acknowledgements.
 
+mod jitter;
+
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use antfarm_env::Env;
 
+use self::jitter::Jitter;
 use crate::config::ReplicaConfig;
 use crate::raft_id::RaftId;
 
@@ -30,6 +33,32 @@ const QUORUM_TIMEOUT: Duration = Duration::from_secs(1);
 /// How much a request's timeout is extended if the peer keeps sending on other connections. It exceeds the one second
 /// after which TCP retransmits a lost SYN.
 const EXTENSION: Duration = Duration::from_millis(1_200);
+
+/// An adaptive silence limit is two heartbeat intervals plus this multiple of the jitter.
+const JITTER_FACTOR: u32 = 4;
+
+/// A lower jitter does not shorten the silence limit further, because the first delay on a quiet machine has no warning.
+const MIN_JITTER: Duration = Duration::from_millis(10);
+
+/// How long a leader may be silent before a follower reports it as failed.
+#[doc(hidden)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum SilenceLimit {
+    /// The election timeouts determine it.
+    Fixed,
+    /// It is shorter than the fixed limit while heartbeats arrive on time.
+    Adaptive,
+}
+
+/// The two steps of finding a leader silent.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct SilenceTimeouts {
+    /// How long a follower waits for any byte before it sends a ping.
+    pub(crate) ping_after: Duration,
+    pub(crate) reply_within: Duration,
+    /// How much longer both steps would take with the fixed limit.
+    pub(crate) shortened_by: Duration,
+}
 
 /// The latency that a replica currently measures.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -82,6 +111,8 @@ pub(crate) struct Timing {
 struct Measured {
     voters: BTreeSet<RaftId>,
     peers: BTreeMap<RaftId, Peer>,
+    /// `None` with a fixed silence limit.
+    jitter: Option<Jitter>,
 }
 
 /// The measurements for one peer. Times are on the monotonic clock.
@@ -106,7 +137,8 @@ impl Peer {
 }
 
 impl Timing {
-    pub(crate) fn new(env: Env, config: &ReplicaConfig, member: RaftId) -> Self {
+    pub(crate) fn new(env: Env, config: &ReplicaConfig, silence: SilenceLimit, member: RaftId) -> Self {
+        let jitter = (silence == SilenceLimit::Adaptive).then(|| Jitter::new(config.heartbeat));
         Self {
             heartbeat: config.heartbeat,
             election_min: config.election_timeout_min,
@@ -114,12 +146,45 @@ impl Timing {
             last_sync: LastSync::default(),
             env,
             member,
-            measured: Mutex::default(),
+            measured: Mutex::new(Measured { jitter, ..Measured::default() }),
         }
     }
 
     pub(crate) fn set_voters(&self, voters: BTreeSet<RaftId>) {
         self.measured().voters = voters;
+    }
+
+    /// Whether this replica and `member` are both voters.
+    pub(crate) fn votes_with(&self, member: RaftId) -> bool {
+        let measured = self.measured();
+        measured.voters.contains(&self.member) && measured.voters.contains(&member)
+    }
+
+    pub(crate) fn record_heartbeat(&self, term: u64) {
+        if let Some(jitter) = &mut self.measured().jitter {
+            jitter.record_heartbeat(term, self.env.monotonic());
+        }
+    }
+
+    /// Records that a leader which was found silent after `gap` was only slow.
+    pub(crate) fn record_false_alarm(&self, gap: Duration) {
+        if let Some(jitter) = &mut self.measured().jitter {
+            jitter.record_gap(gap);
+        }
+    }
+
+    pub(crate) fn silence_timeouts(&self) -> SilenceTimeouts {
+        let (ping_after, reply_within) = (self.election_min.max(self.election_max / 2), self.election_max / 3);
+        let (fixed, latency) = (ping_after + reply_within, self.latency());
+        let jitter = self.measured().jitter.as_ref().and_then(Jitter::longest);
+        let adaptive = jitter.map_or(fixed, |jitter| 2 * self.heartbeat + JITTER_FACTOR * jitter.max(MIN_JITTER));
+        let scaled =
+            |step: Duration| if adaptive < fixed { step.mul_f64(adaptive.div_duration_f64(fixed)) } else { step };
+        SilenceTimeouts {
+            ping_after: scaled(ping_after) + 2 * latency.round_trip,
+            reply_within: scaled(reply_within) + 2 * latency.round_trip,
+            shortened_by: fixed.saturating_sub(adaptive),
+        }
     }
 
     pub(crate) fn record_round_trip(&self, member: RaftId, took: Duration) {

@@ -10,6 +10,7 @@
 //! No openraft type is sent: [`wire`] defines stable message types.
 
 mod append;
+mod commit_delay;
 mod convert;
 mod foreign;
 mod frame;
@@ -30,6 +31,7 @@ mod peers;
 mod ping;
 mod probe;
 mod server;
+mod standby;
 mod survey;
 mod wire;
 

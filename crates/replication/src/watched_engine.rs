@@ -11,6 +11,7 @@ use tokio::sync::watch;
 
 use crate::disk_watch::DiskWatch;
 use crate::error::Failure;
+use crate::tasks::may_block;
 
 /// A log engine that publishes its first fatal error and reports each write to the `DiskWatch`.
 pub(crate) struct WatchedEngine {
@@ -22,6 +23,12 @@ pub(crate) struct WatchedEngine {
 impl WatchedEngine {
     pub(crate) fn new(engine: Arc<dyn LogEngine>, failure: watch::Sender<Option<Failure>>, disk: DiskWatch) -> Self {
         Self { engine, failure, disk }
+    }
+
+    /// Queues a change, which blocks while the engine's queue is full.
+    fn write(&self, on_durable: OnDurable, change: impl FnOnce(OnDurable)) {
+        let (queue, on_durable) = (self.engine.queue(), self.watch(on_durable));
+        if queue.length < queue.limit { change(on_durable) } else { may_block(|| change(on_durable)) }
     }
 
     fn watch(&self, on_durable: OnDurable) -> OnDurable {
@@ -56,11 +63,12 @@ fn is_fatal(error: &StorageError) -> bool {
 
 impl LogEngine for WatchedEngine {
     fn append(&self, records: Vec<Record>, on_durable: OnDurable) {
-        self.engine.append(records, self.watch(on_durable));
+        self.write(on_durable, |on_durable| self.engine.append(records, on_durable));
     }
 
     fn read(&self, from: u64, to: u64, max_bytes: usize) -> Result<Vec<Record>, StorageError> {
-        self.engine.read(from, to, max_bytes)
+        let read = || self.engine.read(from, to, max_bytes);
+        if self.engine.is_cached(from) { read() } else { may_block(read) }
     }
 
     fn bounds(&self) -> Bounds {
@@ -68,15 +76,15 @@ impl LogEngine for WatchedEngine {
     }
 
     fn truncate_after(&self, index: Option<u64>, on_durable: OnDurable) {
-        self.engine.truncate_after(index, self.watch(on_durable));
+        self.write(on_durable, |on_durable| self.engine.truncate_after(index, on_durable));
     }
 
     fn purge_to(&self, index: u64, on_durable: OnDurable) {
-        self.engine.purge_to(index, self.watch(on_durable));
+        self.write(on_durable, |on_durable| self.engine.purge_to(index, on_durable));
     }
 
     fn save_vote(&self, vote: Vec<u8>, on_durable: OnDurable) {
-        self.engine.save_vote(vote, self.watch(on_durable));
+        self.write(on_durable, |on_durable| self.engine.save_vote(vote, on_durable));
     }
 
     fn vote(&self) -> Option<Vec<u8>> {
@@ -84,7 +92,7 @@ impl LogEngine for WatchedEngine {
     }
 
     fn save_fact(&self, fact: Fact, value: Vec<u8>, on_durable: OnDurable) {
-        self.engine.save_fact(fact, value, self.watch(on_durable));
+        self.write(on_durable, |on_durable| self.engine.save_fact(fact, value, on_durable));
     }
 
     fn fact(&self, fact: Fact) -> Option<Vec<u8>> {

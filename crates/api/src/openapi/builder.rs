@@ -62,7 +62,7 @@ impl<'a> Builder<'a> {
         self
     }
 
-    /// Adds the query parameters of a submission by hand, because their names depend on the graph.
+    /// Adds the parameters of a submission by hand, because their names depend on the graph.
     pub(super) fn submit_query(&mut self) -> &mut Self {
         let name = json!({"type": "string", "pattern": "^[A-Za-z0-9][A-Za-z0-9._-]{0,127}$"});
         self.parameters.extend([
@@ -70,6 +70,10 @@ impl<'a> Builder<'a> {
             json!({
                 "name": "param.NAME", "in": "query", "schema": String::schema(),
                 "description": "Sets the graph's parameter NAME. The value takes the type of its default.",
+            }),
+            json!({
+                "name": "Antfarm-Wait", "in": "header", "schema": String::schema(), "example": "200ms",
+                "description": "Delays the response until the graph finishes, for this long and at most 200ms.",
             }),
         ]);
         self

@@ -257,7 +257,8 @@ impl Layout {
         let cluster_id = self.cluster_id(env)?;
         let mut options = QueenOptions::default();
         options.allowed_hosts = vec!["localhost".to_owned()];
-        (options.repair_enabled, options.drills_enabled) = (true, true);
+        // `binary` may be a release that rejects `[repair]`.
+        (options.repair_enabled, options.drills_enabled) = (self.binary.is_none(), true);
         options.set_store(store.cloned());
         options.backup_every = store.map(|_| QueenOptions::SUGGESTED_BACKUP_EVERY);
         (options.order, options.placement) = (self.scheduling.order, self.scheduling.placement);
@@ -275,9 +276,9 @@ impl Layout {
             // `binary` may be version 0.1.0, which rejects `options`, so omit them. A secure cluster needs a newer
             // build anyway.
             let text = if self.binary.is_some() && !self.secure {
-                config.print()
+                config.print_without_timeouts(&QueenOptions::default())
             } else {
-                config.print_with_options(&options)
+                config.print_without_timeouts(&options)
             };
             self.write("queen", name, &text)
         });

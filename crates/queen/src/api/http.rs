@@ -17,7 +17,6 @@ pub(crate) mod leader;
 pub(crate) mod locks;
 pub(crate) mod once;
 pub(crate) mod origin;
-pub(crate) mod pool;
 pub(crate) mod prefix;
 pub(crate) mod problem;
 pub(crate) mod propose;

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use antfarm_env::{Env, Identity};
 use antfarm_model::{Order, Placement, Span, TokenHash};
-use antfarm_replication::RepairConfig;
+use antfarm_replication::{RepairConfig, SilenceLimit};
 use antfarm_store::InjectedBackend;
 use antfarm_tls::{Files, LoadError, Tls};
 use serde::{Deserialize, Serialize};
@@ -15,6 +15,9 @@ use super::{QueenConfig, Size};
 
 /// TOML sections that contain only `QueenOptions` keys. Version 0.1.0 rejects these sections, even if they are empty.
 pub(super) const SECTIONS: [&str; 6] = ["tls", "auth", "drills", "repair", "store", "backup"];
+
+/// The keys of `[raft]` whose presence turns off [`QueenOptions::adaptive_timeouts`].
+pub(super) const TIMEOUTS: [&str; 3] = ["heartbeat", "election_timeout_min", "election_timeout_max"];
 
 /// Additional settings of a queen. New keys go here, because a new `QueenConfig` field would break callers' struct
 /// literals.
@@ -55,6 +58,10 @@ pub struct QueenOptions {
     /// The disk headroom below which submissions are refused. `None` derives it from the size of the disk.
     #[serde(rename = "storage.min_free", skip_serializing_if = "Option::is_none")]
     pub min_free: Option<Size>,
+    /// Whether a silent leader is replaced sooner while heartbeats arrive on time. It is no key: parsing sets it if the
+    /// configuration has none of the Raft timeouts.
+    #[serde(skip)]
+    pub adaptive_timeouts: bool,
     /// Whether drills may make this queen inject faults into itself.
     #[serde(rename = "drills.enabled", skip_serializing_if = "std::ops::Not::not")]
     pub drills_enabled: bool,
@@ -148,6 +155,10 @@ impl QueenOptions {
         }
     }
 
+    pub(crate) fn silence_limit(&self) -> SilenceLimit {
+        if self.adaptive_timeouts { SilenceLimit::Adaptive } else { SilenceLimit::Fixed }
+    }
+
     /// The TLS files, if TLS is on.
     pub fn tls_files(&self) -> Option<Files> {
         Some(Files { ca: self.tls_ca.clone()?, cert: self.tls_cert.clone()?, key: self.tls_key.clone()? })
@@ -176,7 +187,8 @@ impl QueenOptions {
                 other => options.extend(other.map(|value| (section.to_owned(), value))),
             }
         }
-        options.try_into()
+        let sets_timeout = file.get("raft").is_some_and(|raft| TIMEOUTS.iter().any(|key| raft.get(key).is_some()));
+        Ok(Self { adaptive_timeouts: !sets_timeout, ..options.try_into()? })
     }
 
     /// The options that are set, by dotted key.
@@ -239,6 +251,16 @@ mod tests {
             assert!(QueenConfig::parse(&printed, &[]).is_err(), "an option must not be ignored silently");
             let error = parse(key, "random").expect_err("it is invalid").to_string();
             assert!(error.contains(key) && error.contains(value), "{error}");
+        }
+    }
+
+    #[test]
+    fn setting_any_raft_timeout_turns_off_adaptive_timeouts_even_at_its_default_value() {
+        let text = QueenConfig::example().print_without_timeouts(&super::QueenOptions::default());
+        let parse = |set: &[_]| QueenConfig::parse_with_options(&text, set).map(|it| (it.0, it.1.adaptive_timeouts));
+        assert_eq!(parse(&[]), Ok((QueenConfig::example(), true)));
+        for (key, default) in super::TIMEOUTS.into_iter().zip(["50ms", "150ms", "300ms"]) {
+            assert_eq!(parse(&[(format!("raft.{key}"), default.to_owned())]), Ok((QueenConfig::example(), false)));
         }
     }
 

@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 use antfarm_model::{MemberId, Name};
 
 use super::check::{find, table};
-use super::options::SECTIONS;
+use super::options::{SECTIONS, TIMEOUTS};
 use super::settings::{Bounds, SETTINGS, Setting};
 use super::{
     InitialMember, LeaseConfig, LimitsConfig, QueenConfig, QueenOptions, RaftConfig, RetentionConfig, SchedulerConfig,
@@ -51,6 +51,16 @@ impl QueenConfig {
 
     /// Like [`QueenConfig::print`], for [`QueenConfig::parse_with_options`].
     pub fn print_with_options(&self, options: &QueenOptions) -> String {
+        self.print_except(options, &[])
+    }
+
+    /// Like [`QueenConfig::print_with_options`], with the Raft timeouts commented out, so that they are adaptive.
+    #[doc(hidden)]
+    pub fn print_without_timeouts(&self, options: &QueenOptions) -> String {
+        self.print_except(options, &TIMEOUTS)
+    }
+
+    fn print_except(&self, options: &QueenOptions, raft_keys: &[&str]) -> String {
         let options = options.table();
         let (values, defaults) = (table(self), table(&Self::example()));
         let mut text = String::new();
@@ -70,6 +80,9 @@ impl QueenConfig {
             let default = find(&defaults, setting.key).filter(|_| !REQUIRED.contains(&setting.key));
             let _ = writeln!(text, "# {}{}", setting.description, limits(setting, default));
             let _ = match options.get(setting.key).or(find(&values, setting.key)) {
+                Some(value) if section == Some("raft") && raft_keys.contains(&name) => {
+                    writeln!(text, "# {name} = {value}")
+                }
                 Some(value) => writeln!(text, "{name} = {value}"),
                 None if SWITCHES.contains(&setting.key) => writeln!(text, "# {name} = true"),
                 None if setting.key == "scheduler.order" => writeln!(text, "# {name} = \"fair\""),

@@ -98,7 +98,11 @@ pub(super) const SETTINGS: &[Setting] = &[
         Unbounded,
         "Listen address (host:port) for Raft traffic. Defaults to this queen's entry in initial_members. Short form: raft = \"host:port\".",
     ),
-    setting("raft.heartbeat", Span("5ms", "10s"), "Interval between leader heartbeats."),
+    setting(
+        "raft.heartbeat",
+        Span("5ms", "10s"),
+        "Interval between leader heartbeats. Remove this key and the next two for adaptive timeouts.",
+    ),
     setting(
         "raft.election_timeout_min",
         Span("15ms", "1m"),

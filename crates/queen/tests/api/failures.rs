@@ -163,3 +163,18 @@ async fn a_client_quickly_skips_an_unresponsive_queen() {
     assert!(submitted.expect("the next one is asked").new);
     assert!(began.elapsed() < Duration::from_secs(2), "it took {:?}", began.elapsed());
 }
+
+#[tokio::test(start_paused = true)]
+async fn neither_an_idle_cluster_nor_requests_that_find_a_queen_down_open_connections() {
+    let mut cluster = Cluster::of(3, &[]).await;
+    let (leader, follower) = (cluster.leader().await, cluster.followers().await[0]);
+    let client = cluster.client_of(&[follower, leader]);
+    cluster.submit("g").await;
+    client.cluster_of_each().await;
+    tokio::time::sleep(Duration::from_secs(2)).await;
+    let before = cluster.network.connections();
+    tokio::time::sleep(Duration::from_secs(6)).await;
+    cluster.stop(follower).await;
+    tokio::try_join!(client.graph("g"), client.graph("g"), client.graph("g")).expect("the leader responds");
+    assert_eq!(cluster.network.connections(), before);
+}

@@ -275,7 +275,9 @@ async fn a_read_token_downloads_from_a_follower_until_it_is_revoked() {
     assert_eq!(bytes(download().await).await.expect("it may read").len(), LARGE_BYTES);
     let open = download().await;
     cluster.client().revoke_token("viewer").await.expect("it exists");
-    wait_for(async || (download().await.status() == 401).then_some(())).await;
+    assert_eq!(download().await.status(), 401);
+    let revoked_at = cluster.queen(cluster.leader().await).status().commit_index;
+    wait_for(async || (cluster.queen(follower).status().applied_index >= revoked_at).then_some(())).await;
     assert!(to_bytes(open.into_body(), usize::MAX).await.is_err(), "the download outlived its token");
 }
 

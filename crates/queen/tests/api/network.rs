@@ -5,8 +5,10 @@ use std::future::Future;
 use std::io;
 use std::pin::Pin;
 use std::sync::{Arc, Mutex, PoisonError};
+use std::task::{Context, Poll};
 
 use antfarm_env::{Handshake, Identity, Listener, Network, Peer, Stream};
+use tokio::io::{AsyncRead, DuplexStream, ReadBuf, ReadHalf};
 use tokio::sync::mpsc;
 
 type Pending<'a, T> = Pin<Box<dyn Future<Output = io::Result<T>> + Send + 'a>>;
@@ -25,6 +27,7 @@ struct Addresses {
     silent: BTreeSet<String>,
     /// The server ends of connections to silent addresses, kept open.
     silent_streams: Vec<Stream>,
+    connections: usize,
 }
 
 impl MemoryNetwork {
@@ -33,9 +36,14 @@ impl MemoryNetwork {
         Self(self.0.clone(), Some(identity))
     }
 
-    /// Makes `address` accept new connections without ever responding.
+    /// Makes `address` accept new connections, and respond on none, old or new.
     pub(crate) fn silence(&self, address: &str) {
         self.with(|addresses| addresses.silent.insert(address.to_owned()));
+    }
+
+    /// The number of connections that were ever established.
+    pub(crate) fn connections(&self) -> usize {
+        self.with(|addresses| addresses.connections)
     }
 
     fn with<T>(&self, f: impl FnOnce(&mut Addresses) -> T) -> T {
@@ -58,8 +66,11 @@ impl Network for MemoryNetwork {
             })?;
             if let Some((listener, server_end)) = listener {
                 listener.send((Box::new(server_end), self.1.clone())).await.map_err(|_| refused())?;
+                self.with(|addresses| addresses.connections += 1);
             }
-            Ok(Box::new(client_end) as Stream)
+            let (stream, writer) = tokio::io::split(client_end);
+            let reader = Responses { stream, network: self.clone(), address: address.to_owned() };
+            Ok(Box::new(tokio::io::join(reader, writer)) as Stream)
         })
     }
 
@@ -69,6 +80,22 @@ impl Network for MemoryNetwork {
             self.with(|addresses| addresses.listeners.insert(address.to_owned(), sender));
             Ok(Box::new(MemoryListener { address: address.to_owned(), incoming }) as Box<dyn Listener>)
         })
+    }
+}
+
+/// The bytes from a server, which stop when its address is silenced.
+struct Responses {
+    stream: ReadHalf<DuplexStream>,
+    network: MemoryNetwork,
+    address: String,
+}
+
+impl AsyncRead for Responses {
+    fn poll_read(mut self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
+        if self.network.with(|addresses| addresses.silent.contains(&self.address)) {
+            return Poll::Pending;
+        }
+        Pin::new(&mut self.stream).poll_read(cx, buf)
     }
 }
 

@@ -20,7 +20,7 @@ async fn opened(cluster: &Cluster, queen: usize) -> u64 {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_follower_reuses_its_connections_until_they_idle_or_the_leader_changes() {
+async fn a_follower_keeps_a_connection_to_the_leader_and_to_its_successor() {
     let mut cluster = Cluster::of(3, &[]).await;
     cluster.submit("g").await;
     let (leader, follower) = (cluster.leader().await, cluster.followers().await[0]);
@@ -37,11 +37,14 @@ async fn a_follower_reuses_its_connections_until_they_idle_or_the_leader_changes
 
     tokio::time::sleep(Duration::from_secs(7)).await;
     client.graph("g").await.expect("it is forwarded");
-    assert_eq!(opened(&cluster, follower).await, reused + 1);
+    assert_eq!(opened(&cluster, follower).await, reused);
     let followers = cluster.followers().await;
     cluster.stop(leader).await;
     for queen in followers {
+        cluster.leader().await;
+        let before = opened(&cluster, queen).await;
         assert_eq!(send(&cluster, queen, Request::post("/v1/graphs/g/resume"), "").await.status(), 200);
+        assert_eq!(opened(&cluster, queen).await, before);
     }
 }
 
@@ -74,13 +77,19 @@ async fn a_follower_drops_its_idle_connections_when_it_reloads_its_certificate()
     let follower = cluster.followers().await[0];
     let read_later = async || {
         tokio::time::sleep(Duration::from_millis(2_500)).await; // between the reload interval and the idle timeout
-        cluster.client_of(&[follower]).graph("g").await.expect("it is forwarded");
+        // Two at once, because the status polls open one connection without counting it.
+        let (client, path) = (cluster.client_of(&[follower]), "/v1/graphs/g?wait=50ms");
+        tokio::try_join!(read(&client, path), read(&client, path)).expect("they are forwarded");
         opened(&cluster, follower).await
     };
     let before = read_later().await;
     assert_eq!(read_later().await, before);
     issue(follower);
     assert_eq!([read_later().await, read_later().await], [before + 1; 2]);
+
+    let client = cluster.client_of(&[follower]);
+    futures_util::future::try_join_all((0..30).map(|_| client.graph("g"))).await.expect("they are forwarded");
+    assert!(opened(&cluster, follower).await < before + 15, "a burst shares its connections");
 }
 
 #[tokio::test(start_paused = true)]

@@ -1,11 +1,16 @@
 //! Graph submission: validation, deduplication, large uploads and the lifecycle of a graph.
 
+use std::time::Duration;
+
 use antfarm_client::ClientError;
 use antfarm_client::views::GraphView;
 use antfarm_model::{CostClass, Manifest, Name};
 use antfarm_storage::LogEngine;
+use axum::http::Request;
+use tokio::time::{Instant, sleep};
 
 use crate::cluster::{Cluster, refused};
+use crate::contract::send;
 
 const GRAPH: &str =
     r#"{"id": "g", "nodes": {"a": {"tool": "echo"}, "b": {"tool": "echo", "args": {"x": {"$ref": "a"}}}}}"#;
@@ -146,4 +151,26 @@ async fn resubmitting_a_removed_graph_returns_its_final_state_even_if_its_tool_i
     let waited = client.watch_submitted(again).ended().await.expect("it has ended");
     assert_eq!(GraphView { warnings: Vec::new(), ..waited }, ended);
     assert_eq!(refused(client.submit(GRAPH, "application/json").await).expect_err("it differs").status, 409);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_submission_can_wait_briefly_for_its_graph_through_any_queen() {
+    let cluster = Cluster::of(3, &[]).await;
+    let follower = cluster.followers().await[0];
+    let client = cluster.client_of(&[follower]);
+    let submit =
+        async |wait| send(&cluster, follower, Request::post("/v1/graphs").header("antfarm-wait", wait), GRAPH).await;
+    assert_eq!(submit("soon").await.status(), 400);
+    let began = Instant::now();
+    assert_eq!(submit("1h").await.status(), 201);
+    assert!((200..250).contains(&began.elapsed().as_millis()), "{:?} of virtual time", began.elapsed());
+
+    let cancel = async {
+        sleep(Duration::from_millis(50)).await;
+        client.cancel("g").await
+    };
+    let both = tokio::try_join!(client.submit_and_wait_briefly(GRAPH, "application/json"), cancel);
+    let (again, _) = both.expect("both are accepted");
+    assert_eq!((again.new, again.graph.state.as_str()), (false, "cancelled"));
+    assert!(began.elapsed() < Duration::from_millis(400), "the end of the graph ends the wait");
 }

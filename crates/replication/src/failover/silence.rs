@@ -11,6 +11,7 @@ use tokio::sync::watch;
 use tokio::time::sleep;
 
 use crate::raft_id::RaftId;
+use crate::timing::SilenceTimeouts;
 use crate::transport::{Context, Peers};
 
 /// The wait for a ping's reply is split into this many sleeps. If this process stalls, the stall uses up only one of
@@ -34,8 +35,7 @@ impl Silence {
 pub(super) async fn watch_leader(context: Arc<Context>, peers: Arc<Peers>, found: watch::Sender<Option<Silence>>) {
     let timing = &context.timing;
     loop {
-        let round_trips = 2 * timing.latency().round_trip;
-        let ping_after = timing.election_min.max(timing.election_max / 2) + round_trips;
+        let SilenceTimeouts { ping_after, reply_within, shortened_by } = timing.silence_timeouts();
         let silence = context
             .leader_contact
             .leader()
@@ -49,15 +49,19 @@ pub(super) async fn watch_leader(context: Arc<Context>, peers: Arc<Peers>, found
             sleep(left).await;
             continue;
         }
-        let within = timing.election_max / 3 + round_trips;
         let wait = async {
             for _ in 0..STEPS {
-                sleep(within / STEPS).await;
+                sleep(reply_within / STEPS).await;
             }
         };
-        tokio::join!(peers.ping(silence.leader, within), wait);
+        tokio::join!(peers.ping(silence.leader, reply_within), wait);
         if silence.continues(&context) {
             found.send_replace(Some(silence));
+            // If the fixed limit would have kept this leader, return to it, so that such stalls cause one election only.
+            sleep(shortened_by).await;
+            if !silence.continues(&context) {
+                timing.record_false_alarm(ping_after + reply_within);
+            }
         }
     }
 }

@@ -13,6 +13,9 @@ pub(super) const MAX_FRAME_BYTES: usize = 128 << 20;
 
 const HEADER_BYTES: usize = 8;
 
+/// The minimum size of the first read of a frame.
+const FIRST_READ_BYTES: usize = 4 << 10;
+
 /// The minimum step by which the buffer grows for an incomplete frame.
 const READ_BYTES: usize = 16 << 10;
 
@@ -46,6 +49,10 @@ impl<S: AsyncRead + Unpin> FrameReader<S> {
     pub(super) async fn advance(&mut self) -> io::Result<Option<Bytes>> {
         if let Some(body) = self.parse()? {
             return Ok(Some(body));
+        }
+        // Without spare capacity, `read_buf` asks for only 64 bytes, and most frames would take two reads.
+        if self.buffer.is_empty() {
+            self.buffer.reserve(FIRST_READ_BYTES);
         }
         if self.stream.read_buf(&mut self.buffer).await? == 0 {
             return Err(io::ErrorKind::UnexpectedEof.into());

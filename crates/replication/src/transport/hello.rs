@@ -23,6 +23,7 @@ use crate::identity;
 use crate::lineage::LineageV2;
 use crate::raft_id::RaftId;
 use crate::record::invalid;
+use crate::tasks::may_compute;
 use crate::transport::frame::{FrameReader, MAX_FRAME_BYTES, write_frame};
 use crate::transport::inquiry::DescriptionV3;
 use crate::transport::peers::Context;
@@ -162,7 +163,7 @@ async fn send_hello(
     (to, purpose): (RaftId, Purpose),
     protocol: u16,
 ) -> io::Result<(Connection, WelcomeV1)> {
-    let mut connection = Connection::new(net.connect(address).await?);
+    let mut connection = Connection::new(may_compute(net.connect(address)).await?);
     let (cluster, from, disk) = (own.cluster.clone(), own.id, own.disk);
     connection.send(Kind::Hello, &HelloV1 { magic: MAGIC, protocol, cluster, from, to, disk, purpose }).await?;
     let welcome = connection.receive(Kind::Welcome).await?;
@@ -292,10 +293,6 @@ pub(super) async fn receive(stream: Stream, peer: &Peer, context: &Context) -> R
         return Err(HandshakeError::Refused(refusal));
     }
     disks.check(hello.from, hello.disk).await.map_err(HandshakeError::Refused)?;
-    if hello.purpose == Purpose::Append {
-        // Record the leader as a known member now, because the membership entry that added it may arrive late.
-        lineage.set_source(hello.from);
-    }
     connection.reader.set_max_bytes(MAX_FRAME_BYTES);
     Ok(Accepted::Peer(hello.from, hello.purpose, connection))
 }

@@ -5,6 +5,7 @@ use std::io;
 use antfarm_storage::{SnapshotFiles, SnapshotWriter};
 
 use crate::snapshot::{self, RaftSnapshot, SnapshotContent};
+use crate::tasks::may_block;
 use crate::transport::wire::SnapshotEndV1;
 use crate::types::SnapshotMeta;
 
@@ -18,7 +19,7 @@ pub(super) struct Incoming {
 
 impl Incoming {
     pub(super) fn begin(files: &SnapshotFiles, meta: SnapshotMeta) -> io::Result<Self> {
-        let writer = Box::new(snapshot::begin(files, &meta)?);
+        let writer = Box::new(may_block(|| snapshot::begin(files, &meta))?);
         Ok(Self { meta, writer, bytes: 0, crc: 0 })
     }
 

@@ -6,11 +6,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use antfarm_storage::SnapshotFiles;
+use futures_util::future::BoxFuture;
+use futures_util::stream::{BoxStream, Stream, StreamExt};
 use openraft::errors::{ErrorSource, NetworkError, RPCError, ReplicationClosed, StreamingError, Timeout, Unreachable};
-use openraft::network::RPCOption;
+use openraft::network::{RPCOption, stream_append_sequential};
 use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, TransferLeaderRequest, TransferLeaderResponse,
-    VoteRequest, VoteResponse,
+    AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, StreamAppendResult, TransferLeaderRequest,
+    TransferLeaderResponse, VoteRequest, VoteResponse,
 };
 use openraft::{OptionalSend, RPCTypes, RaftNetworkFactory, RaftNetworkV2, StorageError};
 
@@ -18,7 +20,9 @@ use crate::member::RaftMember;
 use crate::raft_id::RaftId;
 use crate::record::RepairsV3;
 use crate::snapshot::{self, RaftSnapshot, SnapshotContent, SnapshotHead};
+use crate::tasks::may_block;
 use crate::transport::append::{Appender, TRANSFER_TIMEOUT};
+use crate::transport::commit_delay::merge_empty;
 use crate::transport::convert;
 use crate::transport::gate::Gate;
 use crate::transport::peers::{CallError, Context, Peers};
@@ -107,14 +111,16 @@ impl Network {
         let SnapshotContent::File(file) = snapshot.snapshot else {
             return Err(storage_error(io::Error::other("a snapshot that is still arriving cannot be sent")));
         };
-        let (meta, mut reader) = snapshot::open(&self.files, &file).map_err(storage_error)?;
+        let (meta, mut reader) = may_block(|| snapshot::open(&self.files, &file)).map_err(storage_error)?;
         let begin = match RepairsV3::of(meta.last_membership.membership()) {
             None => Request::SnapshotBegin(SnapshotHead::from(&meta)),
             Some(repairs) => Request::SnapshotBeginV3(SnapshotHead::from(&meta), repairs),
         };
         self.snapshot_step(begin).await?;
         let (mut bytes, mut crc) = (0, 0);
-        while let Some(chunk) = reader.next_chunk().map_err(|error| storage_error(io::Error::other(error)))? {
+        while let Some(chunk) =
+            may_block(|| reader.next_chunk()).map_err(|error| storage_error(io::Error::other(error)))?
+        {
             bytes += chunk.len() as u64;
             crc = crc32c::crc32c_append(crc, &chunk);
             self.snapshot_step(Request::SnapshotChunk(chunk)).await?;
@@ -158,6 +164,17 @@ impl RaftNetworkV2<Types> for Network {
             Ok(_) => Err(unexpected()),
             Err(error) => Err(self.error(&error, RPCTypes::AppendEntries, TRANSFER_TIMEOUT)),
         }
+    }
+
+    fn stream_append<'s, S>(
+        &'s mut self,
+        requests: S,
+        option: RPCOption,
+    ) -> BoxFuture<'s, Result<BoxStream<'s, Result<StreamAppendResult<Types>, RPCError<Types>>>, RPCError<Types>>>
+    where
+        S: Stream<Item = AppendEntriesRequest<Types>> + OptionalSend + Unpin + 'static,
+    {
+        stream_append_sequential(self, merge_empty(requests).boxed(), option)
     }
 
     async fn vote(

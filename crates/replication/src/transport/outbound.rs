@@ -256,7 +256,7 @@ impl ConnectionTask {
                 frame = reader.next() => {
                     let response = codec::decode(Kind::Response, &frame?).map_err(invalid)?;
                     (progressed_at, reports_progress) = (Instant::now(), response == Response::Progress);
-                    self.record_contact();
+                    self.record_contact(&response);
                     if !reports_progress {
                         let request = unanswered.pop_front().ok_or(io::Error::from(io::ErrorKind::InvalidData))?;
                         let _ = request.answer.send(Ok(response));
@@ -274,9 +274,10 @@ impl ConnectionTask {
         }
     }
 
-    fn record_contact(&self) {
+    fn record_contact(&self, response: &Response) {
         self.context.timing.record_seen(self.member);
-        if self.purpose != Purpose::Control {
+        // A member replies to a ping whichever leader it follows.
+        if self.purpose != Purpose::Control && !matches!(response, Response::ProcessStart(_)) {
             self.context.timing.record_following(self.member);
         }
     }
@@ -326,7 +327,7 @@ mod tests {
         let cluster = Name::new("ants").expect("it is a name");
         let config = crate::ReplicaConfig::new(cluster.clone(), RaftId(member).member(), String::new(), [].into());
         Arc::new(Context {
-            timing: Timing::new(env.clone(), &config, RaftId(member)),
+            timing: Timing::new(env.clone(), &config, crate::SilenceLimit::Fixed, RaftId(member)),
             levels: crate::levels::Levels::new(antfarm_model::FeatureLevel::LATEST, Arc::new(MemoryEngine::new())),
             net,
             identity: Identity { cluster, id: RaftId(member), disk: member },

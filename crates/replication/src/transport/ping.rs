@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::future::join_all;
+use futures_util::future::{join, join_all};
 use tokio::sync::watch;
 use tokio::time::sleep;
 
@@ -12,6 +12,7 @@ use crate::member::RaftMember;
 use crate::raft_id::RaftId;
 use crate::timing::PING_INTERVAL;
 use crate::transport::peers::{Context, Peers};
+use crate::transport::standby::keep_open;
 use crate::transport::wire::{Purpose, Request};
 
 const TIMEOUT: Duration = Duration::from_secs(1);
@@ -25,7 +26,9 @@ pub(crate) async fn ping_members(
     loop {
         let mut others = members.borrow_and_update().clone();
         others.retain(|id, _| id.member() != context.identity.id.member());
-        let pings = join_all(others.iter().map(|(id, member)| ping(&context, &peers, *id, &member.raft)));
+        let pings = join_all(others.iter().map(|(id, member)| {
+            join(ping(&context, &peers, *id, &member.raft), keep_open(&context, &peers, *id, &member.raft))
+        }));
         tokio::select! {
             biased;
             changed = members.changed() => if changed.is_err() { return },

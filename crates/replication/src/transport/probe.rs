@@ -1,4 +1,4 @@
-//! Probes a leader's address with a new connection, to find out whether its process is dead, restarted or alive.
+//! Probes a leader's address, to find out whether its process is dead, restarted or alive.
 
 use std::io;
 use std::time::Duration;
@@ -7,7 +7,7 @@ use tokio::time::timeout;
 
 use crate::raft_id::RaftId;
 use crate::transport::hello::{self, HandshakeError};
-use crate::transport::peers::Context;
+use crate::transport::peers::{Context, Peers};
 use crate::transport::wire::{Purpose, Request, Response};
 
 /// The timeout of the first probe, before measured round trips are added.
@@ -29,10 +29,28 @@ pub(crate) enum ProbeResult {
 }
 
 /// Probes whether a member that led in `term` is still running. The timeout grows with `attempt`, which counts from 1.
-pub(crate) async fn probe(context: &Context, member: RaftId, address: &str, term: u64, attempt: u32) -> ProbeResult {
+pub(crate) async fn probe(
+    context: &Context,
+    peers: &Peers,
+    member: RaftId,
+    address: &str,
+    term: u64,
+    attempt: u32,
+) -> ProbeResult {
     // One round trip each for TCP, TLS, the hello and the request.
     let within = TIMEOUT * attempt + 4 * context.timing.round_trip(member);
-    match timeout(within, request_start_term(context, member, address)).await {
+    let ask = async {
+        // A member that has reconnected needs no handshake, which would delay its first commit as a new leader.
+        if attempt == 1
+            && context.links.link_state(member).is_open
+            && let Ok(Response::ProcessStart(start)) =
+                peers.call(member, address, Purpose::Control, &Request::ProcessStart, within).await
+        {
+            return Ok(start.started_after_term);
+        }
+        request_start_term(context, member, address).await
+    };
+    match timeout(within, ask).await {
         Ok(Ok(started_after)) if started_after >= term => ProbeResult::Restarted,
         Ok(Ok(_)) => ProbeResult::Alive,
         Ok(Err(HandshakeError::Io(error))) => classify(error.kind()),

@@ -26,6 +26,7 @@ use crate::raft_id::RaftId;
 use crate::record::RepairsV3;
 use crate::repair::Describer;
 use crate::state_machine::StateMachine;
+use crate::tasks::may_compute;
 use crate::transport::convert;
 use crate::transport::frame::write_frame;
 use crate::transport::hello::{self, Accepted, Connection, HandshakeError, Refusal};
@@ -115,7 +116,7 @@ pub(crate) async fn serve(mut listener: Box<dyn Listener>, handler: Arc<Handler>
 
 impl Handler {
     async fn accept_peer(self: Arc<Self>, handshake: Handshake) -> Option<(RaftId, Purpose, Connection)> {
-        let (stream, peer) = handshake.await.ok()?;
+        let (stream, peer) = may_compute(handshake).await.ok()?;
         match timeout(
             hello::TIMEOUT + self.context.timing.latency().commit(),
             hello::receive(stream, &peer, &self.context),
@@ -260,7 +261,14 @@ impl Handler {
         let raft = &self.raft;
         Ok(match request {
             Request::Append(request) => {
-                let answer = self.append(purpose, convert::append_from_wire(&request)?).await?;
+                let request = convert::append_from_wire(&request)?;
+                if purpose == Purpose::Heartbeat {
+                    self.context.timing.record_heartbeat(request.vote.leader_id.term);
+                } else {
+                    // Record the leader as a known member now, because the entry that added it may arrive late.
+                    self.context.lineage.set_source(member);
+                }
+                let answer = self.append(purpose, request).await?;
                 if !matches!(answer, AppendEntriesResponse::HigherVote(_)) {
                     self.context.leader_contact.record(member);
                 }

@@ -193,3 +193,18 @@ async fn a_leadership_transfer_is_reported_as_the_election_cause() {
     assert_eq!(cluster.leader().await.1.cause, ElectionCause::HandOver);
     cluster.shutdown().await;
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_new_leader_opens_no_connection_even_to_a_voter_that_has_restarted() {
+    let mut cluster = Cluster::running(3).await;
+    for _ in 0..3 {
+        tokio::time::sleep(Duration::from_secs(1)).await;
+        let (former, _) = cluster.leader().await;
+        let before = cluster.switch.connections();
+        cluster.crash(former).await;
+        cluster.assert_converges(cluster.commit().await).await;
+        assert_eq!(cluster.switch.connections(), before);
+        cluster.start(former).await.expect("it restarts");
+    }
+    cluster.shutdown().await;
+}

@@ -9,7 +9,7 @@ use antfarm_env::Env;
 use antfarm_model::{Elapsed, Epoch, FeatureLevel, LogIndex, MemberId, Name, WallTime};
 use antfarm_replication::{
     Change, ChangeError, Changed, ConfirmedLeadership, Member, Pending, RepairConfig, Replica, ReplicaConfig,
-    StartError,
+    SilenceLimit, StartError,
 };
 use antfarm_scheduler::{Entry, State};
 use antfarm_storage::{MemoryDisk, MemoryEngine};
@@ -50,6 +50,7 @@ pub(crate) struct Cluster {
     pub(crate) members: u64,
     pub(crate) configure: fn(&mut ReplicaConfig),
     pub(crate) repair: RepairConfig,
+    pub(crate) silence: SilenceLimit,
 }
 
 pub(crate) fn address(id: u64) -> String {
@@ -79,6 +80,7 @@ impl Cluster {
             members,
             configure: |_| (),
             repair: RepairConfig::default(),
+            silence: SilenceLimit::Fixed,
         }
     }
 
@@ -118,8 +120,8 @@ impl Cluster {
     pub(crate) async fn start_replica(&self, config: ReplicaConfig, storage: Storage) -> Result<Replica, StartError> {
         let (env, net) = (self.env.clone(), self.switch.at(&config.raft_listen));
         let Storage { engine, disk } = storage;
-        let start = Replica::start_with_repair::<Runtime>(
-            (config, self.repair),
+        let start = Replica::start_with_options::<Runtime>(
+            (config, self.repair, self.silence),
             env,
             net,
             engine,

@@ -16,6 +16,7 @@ mod propose;
 mod repair;
 mod restart;
 mod rollback;
+mod silence;
 mod snapshot;
 mod status;
 mod stop;

@@ -11,6 +11,7 @@ use std::time::Duration;
 use antfarm_env::{Listener, Net, Network, Stream};
 use tokio::io::{AsyncReadExt, AsyncWriteExt, DuplexStream, ReadHalf, WriteHalf, duplex, split};
 use tokio::sync::{mpsc, watch};
+use tokio::time::Instant;
 
 pub(crate) type Pending<'a, T> = Pin<Box<dyn Future<Output = io::Result<T>> + Send + 'a>>;
 
@@ -35,6 +36,9 @@ struct NetworkState {
     resets: watch::Sender<u64>,
     /// Addresses at which a connection waits for a listener instead of being refused.
     awaiting_listener: BTreeSet<String>,
+    /// Until when the bytes from each address are delayed.
+    stalled: BTreeMap<String, Instant>,
+    connections: usize,
 }
 
 impl Switch {
@@ -60,6 +64,16 @@ impl Switch {
         state.reset.insert((one.to_owned(), other.to_owned()));
         state.reset.insert((other.to_owned(), one.to_owned()));
         state.resets.send_modify(|resets| *resets += 1);
+    }
+
+    /// Delays all bytes from `address` until `pause` has passed, as if its process were paused.
+    pub(crate) fn stall(&self, address: &str, pause: Duration) {
+        self.state().stalled.insert(address.to_owned(), Instant::now() + pause);
+    }
+
+    /// The number of connections that were ever established.
+    pub(crate) fn connections(&self) -> usize {
+        self.state().connections
     }
 
     /// Makes connections to `address` wait for a listener instead of being refused.
@@ -127,6 +141,10 @@ impl Switch {
                 read = source.read(&mut buffer) => read,
             };
             let Ok(count @ 1..) = read else { break };
+            let stalled = self.state().stalled.get(&from).copied();
+            if let Some(until) = stalled {
+                tokio::time::sleep_until(until).await;
+            }
             if self.is_cut(&from, &to) || (is_past_first_write && self.is_muted(&from, &to)) {
                 lost = true;
             } else if lost || sink.write_all(&buffer[..count]).await.is_err() {
@@ -173,6 +191,7 @@ impl Network for Port {
             let (near, far) = self.switch.connected_pair(&self.address, address);
             let refused = |_| io::Error::from(io::ErrorKind::ConnectionRefused);
             listener.send((far, self.address.clone())).await.map_err(refused)?;
+            self.switch.state().connections += 1;
             Ok(near)
         })
     }

@@ -89,7 +89,7 @@ impl Api {
         let hash = bearer_token_hash(headers).map_err(Unauthenticated::Denied)?;
         match self.shared.replica.read(|state| (self.valid_token(state, hash), state.applied().index)) {
             (Ok(Token { name, role, .. }), valid_at) => Ok(Caller { name, role, hash, valid_at }),
-            (Err(Denial::Unknown), _) => self.authenticate_at_leader(headers, hash).await,
+            (Err(Denial::Unknown), _) => Box::pin(self.authenticate_at_leader(headers, hash)).await,
             (Err(denial), _) => Err(Unauthenticated::Denied(denial)),
         }
     }

@@ -15,7 +15,6 @@ use antfarm_model::{MemberId, TokenRole};
 use axum::extract::{MatchedPath, Request};
 use axum::http::request::Parts;
 use axum::http::{HeaderValue, Method, header};
-use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 
 use super::authenticate::{Caller, Denial, Unauthenticated};
@@ -36,9 +35,9 @@ const INSUFFICIENT_ROLE: HeaderValue =
 pub(crate) struct RefusalLog(Mutex<BTreeMap<&'static str, (Duration, u64)>>);
 
 /// Middleware for the whole router. A request that matches no operation needs a token too.
-pub(crate) async fn authorize(api: Api, request: Request, next: Next) -> Response {
+pub(crate) async fn authorize(api: Api, operation: Option<Operation>, request: Request, next: Handler) -> Response {
     let (mut parts, body) = request.into_parts();
-    if let Access::Token(needed) = operation_of(&parts).map_or(Access::Token(TokenRole::Read), Operation::access)
+    if let Access::Token(needed) = operation.map_or(Access::Token(TokenRole::Read), Operation::access)
         && !api.is_peer_status_request(&parts)
     {
         match api.authenticate(&parts.headers).await {
@@ -48,12 +47,12 @@ pub(crate) async fn authorize(api: Api, request: Request, next: Next) -> Respons
             Err(Unauthenticated::CheckFailed(response)) => return response,
         }
     }
-    next.run(Request::from_parts(parts, body)).await
+    next.run(api, Request::from_parts(parts, body)).await
 }
 
 /// Wraps a handler, so that its [`Api`] knows the caller and attributes every proposal to it.
 pub(crate) fn as_caller(operation: Operation, handler: Handler) -> Handler {
-    Handler::new(move |api: Api, request: Request| run(api, operation, handler, request))
+    handler.within(move |api, request, next| run(api, operation, next, request))
 }
 
 async fn run(api: Api, operation: Operation, handler: Handler, request: Request) -> Response {

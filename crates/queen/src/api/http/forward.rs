@@ -6,16 +6,16 @@ use antfarm_model::MemberId;
 use antfarm_replication::Leadership;
 use axum::body::Body;
 use axum::extract::Request;
-use axum::http::{HeaderName, HeaderValue};
+use axum::http::{HeaderName, HeaderValue, Method};
 use axum::response::Response;
 use hyper::body::Incoming;
 use hyper::client::conn::http1::SendRequest;
 use tokio::sync::Mutex;
 use tokio::time::{Instant, sleep};
 
-use super::pool::Destination;
 use super::problem::NOT_LEADING;
 use crate::api::Api;
+use crate::peers::pool::Destination;
 use crate::peers::{readdressed, remove_hop_by_hop};
 
 /// On forwarded requests: the id of the forwarding member. Such a request is never forwarded again.
@@ -26,6 +26,11 @@ const LEADER: HeaderName = HeaderName::from_static(antfarm_api::headers::LEADER)
 
 /// Base timeout for connecting to another queen. It is extended by the measured network latency.
 const CONNECT_TIMEOUT: Duration = Duration::from_millis(300);
+
+/// While another request's TLS handshake runs, a request waits this long for an idle connection before it opens its own.
+/// A handshake costs as much as dozens of requests, and all that waited for a new leader would start one at once.
+const MAX_HANDSHAKE_WAIT: Duration = Duration::from_millis(100);
+const POOL_POLL_INTERVAL: Duration = Duration::from_millis(1);
 
 /// Interval between health probes of a leader whose response is pending.
 const PROBE_INTERVAL: Duration = Duration::from_millis(300);
@@ -58,12 +63,11 @@ impl Api {
         mut request: Request,
         may_resend: bool,
     ) -> Result<Response, ForwardFailure> {
-        let to = self.destination(leader).ok_or(NOT_SENT)?;
+        let to = self.shared.destination(leader).ok_or(NOT_SENT)?;
         let own = HeaderValue::from(self.shared.config.id.0);
         request.headers_mut().insert(FORWARDED, own);
         let request = readdressed(request, &to.address).ok_or(NOT_SENT)?;
-        // The idle connections may have failed for the same reason.
-        let response = self.exchange(&to, request, may_resend).await.inspect_err(|_| self.pool.clear())?;
+        let response = self.exchange(&to, request, may_resend).await.inspect_err(|_| self.shared.pool.clear(&to))?;
         if response.headers().contains_key(NOT_LEADING) {
             return Err(NOT_SENT);
         }
@@ -81,18 +85,10 @@ impl Api {
         request: Request,
         may_resend: bool,
     ) -> Result<Response<Incoming>, ForwardFailure> {
-        // An idle connection can be dead without a sign. That would make the outcome of a request unknown if it cannot
-        // be resent, whereas a failure to connect proves that nothing was sent.
-        let idle = may_resend.then(|| self.pool.take(to)).flatten();
-        let mut sender = if let Some(sender) = idle {
-            sender
-        } else {
-            tokio::select! {
-                biased;
-                sender = self.connect(to) => sender.ok_or(NOT_SENT)?,
-                () = self.deposed(to.member) => return Err(NOT_SENT),
-                () = self.shared.replica.peer_timeout(to.member, CONNECT_TIMEOUT) => return Err(NOT_SENT),
-            }
+        let mut sender = tokio::select! {
+            biased;
+            sender = self.connection(to, may_resend) => sender.ok_or(NOT_SENT)?,
+            () = self.deposed(to.member) => return Err(NOT_SENT),
         };
         let response = tokio::select! {
             biased;
@@ -103,13 +99,32 @@ impl Api {
         // hyper returns the request only if it has written none of it.
         let response = response.map_err(|mut error| if error.take_message().is_some() { NOT_SENT } else { SENT })?;
         if may_resend {
-            self.keep_connection(to.clone(), sender);
+            self.shared.pool.keep(to, sender);
         }
         Ok(response)
     }
 
-    async fn connect(&self, to: &Destination) -> Option<SendRequest<Body>> {
-        self.shared.connect_to(&to.address).await.inspect(|_| self.shared.metrics.leader_connection_opened())
+    async fn connection(&self, to: &Destination, may_resend: bool) -> Option<SendRequest<Body>> {
+        let (began, mut turn) = (Instant::now(), None);
+        // An idle connection can be dead without a sign. That would make the outcome of a request unknown if it cannot
+        // be resent, whereas a failure to connect proves that nothing was sent.
+        while may_resend && began.elapsed() < MAX_HANDSHAKE_WAIT {
+            if let Some(idle) = self.shared.pool.take(to) {
+                return Some(idle);
+            }
+            turn = self.handshake.try_acquire().ok();
+            if turn.is_some() || self.shared.tls.is_none() {
+                break;
+            }
+            sleep(POOL_POLL_INTERVAL).await;
+        }
+        let sender = tokio::select! {
+            biased;
+            sender = self.shared.connect_to(&to.address) => sender,
+            () = self.shared.replica.peer_timeout(to.member, CONNECT_TIMEOUT) => None,
+        };
+        drop(turn);
+        sender.inspect(|_| self.shared.metrics.leader_connection_opened())
     }
 
     async fn deposed(&self, leader: MemberId) {
@@ -135,22 +150,6 @@ impl Api {
 
     /// Whether a member responds to a health probe.
     pub(crate) async fn is_alive(&self, member: MemberId) -> bool {
-        let Some(to) = self.destination(member) else { return false };
-        let probes = async {
-            self.probe(&to, self.pool.take(&to)).await.is_some()
-                || self.probe(&to, self.connect(&to).await).await.is_some()
-        };
-        tokio::select! {
-            biased;
-            is_alive = probes => is_alive,
-            () = self.shared.replica.peer_timeout(member, PROBE_TIMEOUT) => false,
-        }
-    }
-
-    async fn probe(&self, to: &Destination, sender: Option<SendRequest<Body>>) -> Option<()> {
-        let (mut sender, request) = (sender?, Request::head("/healthz").body(Body::empty()).ok()?);
-        sender.send_request(readdressed(request, &to.address)?).await.ok()?;
-        self.keep_connection(to.clone(), sender);
-        Some(())
+        self.shared.read_from(member, (Method::HEAD, "/healthz"), PROBE_TIMEOUT).await.is_some()
     }
 }

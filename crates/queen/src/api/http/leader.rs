@@ -9,10 +9,9 @@ use antfarm_model::MemberId;
 use antfarm_planted::{Bug, planted};
 use antfarm_replication::Leadership;
 use axum::body::Body;
-use axum::extract::{Query, Request, State};
+use axum::extract::{Query, Request};
 use axum::http::request::Parts;
 use axum::http::{HeaderValue, Method, Uri};
-use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
 use tokio::time::{Instant, timeout};
@@ -20,6 +19,7 @@ use tokio::time::{Instant, timeout};
 use super::body::BodyLimit;
 use super::connections::Connection;
 use super::forward::{FORWARDED, ForwardFailure};
+use super::handler::Handler;
 use super::problem::{EXPIRED, Kind, NOT_LEADING, Problem, is_inconclusive};
 use crate::api::Api;
 
@@ -77,15 +77,16 @@ pub(crate) struct LeaderRoute {
 
 /// Middleware that runs the handler on the leader, or on this queen for a stale read.
 pub(crate) async fn at_leader(
-    State((api, operation, route)): State<(Api, Operation, LeaderRoute)>,
+    api: Api,
+    (operation, route): (Operation, LeaderRoute),
     request: Request,
-    next: Next,
+    next: Handler,
 ) -> Result<Response, Problem> {
     let waits = operation == Operation::ShowGraph
         && Query::<BTreeMap<String, String>>::try_from_uri(request.uri()).is_ok_and(|query| query.contains_key("wait"));
     let _watcher = waits.then(|| api.admit_watcher()).transpose()?;
     if is_stale_read(request.method(), request.uri()) {
-        return Ok(next.run(request).await);
+        return Ok(next.run(api, request).await);
     }
     let (parts, body) = request.into_parts();
     let buffered = api.read_body(&parts.headers, body, route.body).await?;
@@ -101,7 +102,7 @@ pub(crate) async fn at_leader(
     };
     let (api, next) = (&api, &next);
     let run_locally = |request| async move {
-        let mut response = next.clone().run(request).await;
+        let mut response = next.run(api.clone(), request).await;
         if let Some(position) = api.request_position() {
             response.headers_mut().insert(headers::POSITION, position.into());
         }
@@ -143,7 +144,7 @@ impl Api {
                     (is_forwarded || !response.headers().contains_key(NOT_LEADING)).then_some(response)
                 }
                 Leadership::Following { leader: Some(leader) } if !is_forwarded => {
-                    self.send_to(leader, &mut delivery).await
+                    Box::pin(self.send_to(leader, &mut delivery)).await
                 }
                 Leadership::Leading { .. } | Leadership::Following { .. } => None,
             };

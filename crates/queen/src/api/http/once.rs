@@ -50,7 +50,7 @@ struct Call {
 
 /// Wraps the handler of a write operation, so that each request takes effect at most once.
 pub(crate) fn at_most_once(operation: Operation, handler: Handler) -> Handler {
-    Handler::new(async move |api: Api, request: Request| {
+    handler.within(move |api, request: Request, handler| async move {
         let (parts, body) = request.into_parts();
         // No limit is needed here, because `at_leader` has already enforced the route's limit.
         let body = to_bytes(body, usize::MAX).await.map_err(|error| Problem::bad_request(error.to_string()))?;

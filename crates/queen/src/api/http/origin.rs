@@ -9,9 +9,9 @@ use std::net::IpAddr;
 use axum::extract::Request;
 use axum::http::header::{self, HOST, ORIGIN};
 use axum::http::{HeaderName, HeaderValue, Method, StatusCode};
-use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 
+use super::handler::Handler;
 use super::problem::{Kind, Problem};
 use crate::api::Api;
 
@@ -23,7 +23,7 @@ const PREFLIGHT: [(HeaderName, &str); 3] = [
 ];
 
 /// Middleware that checks `Host` and `Origin` on every route, including the WebSocket upgrade.
-pub(crate) async fn refuse_cross_origin(api: Api, mut request: Request, next: Next) -> Result<Response, Problem> {
+pub(crate) async fn refuse_cross_origin(api: Api, mut request: Request, next: Handler) -> Result<Response, Problem> {
     let headers = request.headers_mut();
     // A missing `Host` is allowed: browsers always send one, but HTTP/1.0 health checks may not.
     if !headers.get_all(HOST).iter().all(|host| host.to_str().is_ok_and(|host| api.allows_host(host))) {
@@ -44,11 +44,11 @@ pub(crate) async fn refuse_cross_origin(api: Api, mut request: Request, next: Ne
     }
     // Forwarding replaces `Host`, so the leader would reject this origin as foreign.
     headers.remove(ORIGIN);
-    let Some(origin) = others.into_iter().next() else { return Ok(next.run(request).await) };
+    let Some(origin) = others.into_iter().next() else { return Ok(next.run(api, request).await) };
     let mut response = if request.method() == Method::OPTIONS {
         (StatusCode::NO_CONTENT, PREFLIGHT).into_response()
     } else {
-        next.run(request).await
+        next.run(api, request).await
     };
     response.headers_mut().insert(header::ACCESS_CONTROL_ALLOW_ORIGIN, origin);
     response.headers_mut().append(header::VARY, HeaderValue::from_static("origin"));

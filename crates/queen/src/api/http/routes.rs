@@ -6,7 +6,6 @@ use antfarm_api::{Access, OPENAPI, Operation};
 use axum::Router;
 use axum::extract::{DefaultBodyLimit, Request};
 use axum::http::{HeaderMap, HeaderValue, Method, StatusCode, header};
-use axum::middleware::{Next, from_fn_with_state};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{MethodFilter, get, on};
 
@@ -34,33 +33,37 @@ use crate::api::resources::{archive, bundles, dashboard, events, health, schedul
 const SMALL_BODY: BodyLimit = BodyLimit::Bytes(1 << 20);
 
 /// All routes of the API.
-pub(crate) fn router(api: Api) -> Router {
+pub(super) fn router(api: Api, ends: &tunnel::Ends) -> Router {
+    // The middleware of every request, from the inside out. Unknown paths and methods have no operation.
+    let outermost = |handler: Handler, operation: Option<Operation>| {
+        let handler = if api.shared.options.auth_enabled {
+            handler.within(move |api, request, next| authorize(api, operation, request, next))
+        } else {
+            handler
+        };
+        let handler = handler.within(refuse_cross_origin).within(finish_response);
+        move |api: Api, request: Request| handler.run(api, request)
+    };
     let mut router = Router::new();
     for &operation in Operation::ALL {
-        let (handler, route) = handler(operation);
+        let (handler, route) = handler(operation, ends);
         let handler = if operation.takes_request_key() { at_most_once(operation, handler) } else { handler };
         let needs_token = api.shared.options.auth_enabled && matches!(operation.access(), Access::Token(_));
         let handler = if needs_token { as_caller(operation, handler) } else { handler };
         let method = MethodFilter::try_from(operation.method()).expect("operations use standard methods");
-        let handler = on(method, move |api: Api, request: Request| handler.run(api, request));
         let handler = match route {
-            Some(route) => handler.layer(from_fn_with_state((api.clone(), operation, route), at_leader)),
+            Some(route) => handler.within(move |api, request, next| at_leader(api, (operation, route), request, next)),
             None => handler,
         };
-        router = router.route(operation.path(), handler);
+        router = router.route(operation.path(), on(method, outermost(handler, Some(operation))));
     }
-    router = router
-        .fallback(async || Problem::not_found("unknown path; /openapi.json lists the routes"))
-        .method_not_allowed_fallback(async || {
-            Problem::new(Kind::MethodNotAllowed, "unsupported method; the Allow header lists the methods of this path")
-        });
-    if api.shared.options.auth_enabled {
-        router = router.layer(from_fn_with_state(api.clone(), authorize));
-    }
+    let unknown_path = Handler::new(async || Problem::not_found("unknown path; /openapi.json lists the routes"));
+    let unknown_method = Handler::new(async || {
+        Problem::new(Kind::MethodNotAllowed, "unsupported method; the Allow header lists the methods of this path")
+    });
     router
-        .layer(DefaultBodyLimit::disable())
-        .layer(from_fn_with_state(api.clone(), refuse_cross_origin))
-        .layer(from_fn_with_state(api.clone(), finish_response))
+        .fallback(outermost(unknown_path, None))
+        .method_not_allowed_fallback(outermost(unknown_method, None))
         .with_state(api)
 }
 
@@ -70,7 +73,7 @@ pub(super) fn tunnel_router(api: Api) -> Router {
 }
 
 /// The handler of an operation, and how the leader runs it. Without a `LeaderRoute`, the receiving queen responds itself.
-fn handler(operation: Operation) -> (Handler, Option<LeaderRoute>) {
+fn handler(operation: Operation, ends: &tunnel::Ends) -> (Handler, Option<LeaderRoute>) {
     let route = |check, body| Some(LeaderRoute { check, body });
     let current = route(LeaderCheck::Current, SMALL_BODY);
     let proposed = route(LeaderCheck::Quorum, SMALL_BODY);
@@ -84,7 +87,7 @@ fn handler(operation: Operation) -> (Handler, Option<LeaderRoute>) {
         Operation::Metrics => (Handler::new(health::metrics), None),
         Operation::Events => (Handler::new(events::stream), None),
         Operation::ForagerSession => (Handler::new(session::open), None),
-        Operation::ForagerTunnel => (Handler::new(tunnel::open), None),
+        Operation::ForagerTunnel => (tunnel::handler(ends.clone()), None),
         Operation::ShowCluster => (Handler::new(cluster::show), None),
         Operation::ShowOverview => (Handler::new(overview::show), None),
         Operation::ShowHistory => (Handler::new(overview::history), None),
@@ -182,12 +185,13 @@ async fn graph_schema() -> impl IntoResponse {
 /// Middleware that makes every error a problem document, counts errors, and adds the `Antfarm-Index` header.
 ///
 /// For a read, the index is taken before the handler runs. For a write, it is taken afterwards.
-async fn finish_response(api: Api, request: Request, next: Next) -> Response {
+async fn finish_response(api: Api, mut request: Request, next: Handler) -> Response {
+    DefaultBodyLimit::disable().apply(&mut request); // `at_leader` enforces the limit of each route
     let applied = || api.shared.replica.read(|state| state.applied().index);
     let before = (request.method() == Method::GET).then(applied);
     let is_probe = request.uri().path() == Operation::Readiness.path();
     let is_clients_read = before.is_some() && !request.headers().contains_key(FORWARDED);
-    let mut response = as_problem(next.run(request).await).await;
+    let mut response = as_problem(next.run(api.clone(), request).await).await;
     if is_clients_read && response.status() == StatusCode::TOO_MANY_REQUESTS {
         // A refused watcher must not keep one of the connections that the limit reserves for others.
         response.headers_mut().insert(header::CONNECTION, HeaderValue::from_static("close"));

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use antfarm_env::{Listener, Peer, Stream};
-use axum::{Extension, Router};
+use axum::Router;
 use futures_util::FutureExt as _;
 use hyper::Request;
 use hyper::body::{Body as _, Incoming};
@@ -41,8 +41,8 @@ pub(crate) async fn serve(shared: Shared, mut listener: Box<dyn Listener>, mut s
     let mut connections = Connections::new(shared.config.limits.connections, shared.metrics.clone());
     let api = Api::new(shared.clone());
     let (ends, mut tunnels) = tunnel::listen(&shared).await;
-    let routers = (routes::router(api.clone()).layer(Extension(ends)), routes::tunnel_router(api.clone()));
-    env.spawn(until_stopped(async move { api.prune_pool().await }, stop.clone()));
+    let routers = (routes::router(api.clone(), &ends), routes::tunnel_router(api));
+    env.spawn(until_stopped(shared.prune_pool(), stop.clone()));
     loop {
         let accepted = async {
             let (handshake, router) = tokio::select! {

@@ -30,6 +30,7 @@ use tokio::sync::mpsc;
 use tokio::time::timeout;
 
 use super::forward::FORWARDED;
+use super::handler::Handler;
 use super::problem::Problem;
 use crate::api::Api;
 use crate::peers::readdressed;
@@ -57,6 +58,14 @@ pub(super) async fn listen(shared: &Shared) -> (Ends, Box<dyn Listener>) {
         net = tls.network(net, shared.options.tls_allow_plaintext);
     }
     (Ends(sender), net.listen("").await.expect("this is its first listener"))
+}
+
+/// The handler of the route that opens a tunnel.
+pub(super) fn handler(ends: Ends) -> Handler {
+    Handler::new(open).within(move |api, mut request, next| {
+        request.extensions_mut().insert(ends.clone());
+        next.run(api, request)
+    })
 }
 
 /// Opens a tunnel. An unknown member stands for this queen, so that a forager with an outdated list learns the new one.

@@ -199,7 +199,7 @@ fn read(
     }
     let run_node = graph.nodes.iter().find(|node| node.runs_shell()).map(|node| node.id.clone());
     let level_3_feature = match antfarm_calendar::basic_spelling(&schedule.timing) {
-        Some(basic) => Some(format!("this spelling of the cron expression {basic:?}")),
+        Some(basic) => Some(format!("this spelling of the cron expression (write {basic:?} instead)")),
         None => schedule.level_3_field(limits).map(|field| format!("`{field}` in a schedule")),
     };
     let warnings = [file.graph_warnings(), graph.warnings(time.at)].concat();

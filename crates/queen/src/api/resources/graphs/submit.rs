@@ -15,6 +15,7 @@ use super::approvers::Approvers;
 use super::requests::Requests;
 use super::resubmit::was_removed;
 use super::upload::{acquire_permit, part_bytes};
+use super::wait_time;
 use crate::api::http::extract::Params;
 use crate::api::http::prefix;
 use crate::api::http::problem::{Kind, Problem};
@@ -22,6 +23,10 @@ use crate::api::resources::bundles::query_digest;
 use crate::api::resources::store::requirements::first_producer;
 use crate::api::{Api, MAX_INLINE_BYTES};
 use crate::capacity::watermarks::{Demand, format_size};
+
+/// The longest wait for the end of a submitted graph. It is below the time after which clients also try another queen,
+/// and too short to count as a watcher.
+const MAX_WAIT: Duration = Duration::from_millis(200);
 
 /// Submits a graph. Returns 201 if it is new, and 200 for an identical resubmission.
 pub(crate) async fn submit(
@@ -32,6 +37,8 @@ pub(crate) async fn submit(
 ) -> Result<Response, Problem> {
     let limits = api.shared.settings.current().limits;
     let options = read_options(&headers, query)?;
+    let wait =
+        headers.get(antfarm_api::headers::WAIT).map(|it| wait_time(it.to_str().unwrap_or_default())).transpose()?;
     let has_bundle = options.bundle.is_some();
     if !api.shared.capacity.can_parse(&body) {
         let (member, size) = (api.shared.config.id, format_size(body.len() as u64));
@@ -41,7 +48,7 @@ pub(crate) async fn submit(
         return Err(Problem::new(Kind::OutOfCapacity, detail));
     }
     let known = api.known_tools();
-    let published = api.shared.published_liveness().map(|(_, now)| now.wall);
+    let published = api.shared.published_wall();
     let now = published.unwrap_or_else(|| api.shared.replica.read(antfarm_scheduler::State::wall));
     let read = {
         let (body, replica) = (body.clone(), api.shared.replica.clone());
@@ -72,6 +79,11 @@ pub(crate) async fn submit(
     } else {
         commit.await?
     };
+    if let Some(wait) = wait
+        && let Ok(graph) = api.graph_number(&id)
+    {
+        api.wait_for_end(graph, wait.min(MAX_WAIT)).await;
+    }
     let warning = |Fault { path, message, .. }| WarningView { path, message };
     let warnings = warnings.into_iter().map(warning).collect();
     let view = api.submitted_view(&id, warnings).await?;

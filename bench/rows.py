@@ -46,6 +46,11 @@ def failover(options: Namespace) -> dict[str, Row]:
     kill = f"bench failover --trials {scaled(options, 7)}"
     pause = f"pause --secure --trials {scaled(options, 4)}"
     return {
+        "kill-settled": row(
+            "Leader killed 1.5 s after the last trial, to the next assignment, with TLS (ms)",
+            Figure(f"{kill} --settle 1500 --secure", "median_ms"),
+            {"plaintext": Figure(f"{kill} --settle 1500", "median_ms")},
+        ),
         "kill": row(
             "Leader killed, to the next assignment, with TLS (ms)",
             Figure(f"{kill} --secure", "median_ms"),
@@ -58,6 +63,7 @@ def failover(options: Namespace) -> dict[str, Row]:
 def latency(options: Namespace) -> dict[str, Row]:
     trips, median = scaled(options, 300), "round_trip.p50_ms"
     ours, ray = f"bench latency --runs 1 --seconds 1 --rate 100 --trips {trips}", f"peers ray latency --trials {trips}"
+    bare = f"peers commit latency --trials {2 * trips}"
     return {
         "latency": row(
             "One task, from submission to result, without TLS (ms)",
@@ -69,6 +75,7 @@ def latency(options: Namespace) -> dict[str, Row]:
             "One commit, with TLS (mean ms)",
             Figure(f"{ours} --secure", "commit_ms"),
             {"sync": Figure(f"{ours} --secure", "fsync_ms")},
+            {"bare I/O": Figure(bare, "commit_ms"), "its sync": Figure(bare, "fsync_ms")},
         ),
     }
 

@@ -21,6 +21,7 @@ SYSTEMS: dict[str, tuple[list[str], dict[str, int]]] = {
     "celery": (FUNCTIONS, {"tasks": 5000, "runs": 3, "trials": 300}),
     "hyperqueue": (["program"], {"tasks": 3000, "runs": 3, "workers": 3, "slots": 8}),
     "hyperqueue_wheel": (["program"], {"tasks": 3000, "runs": 3, "workers": 3, "slots": 8}),
+    "commit": (["latency"], {"trials": 600}),
     "spawn": (["program"], {"tasks": 3000, "runs": 3, "threads": 4}),
     "nomad": (["program", "jobs", *FAULTS], {"tasks": 200, "runs": 3, "slots": 24, "trials": 20, "settle": 1000}),
     "etcd": ([*FAULTS, "stability"], {**CONSENSUS, "settle": 1000, "heartbeat": 50, "election": 250}),

@@ -71,6 +71,9 @@ pub(super) struct Failover {
     /// Number of further foragers, which run inside this process
     #[arg(long, value_name = "N", default_value_t = 0, conflicts_with = "secure", value_parser = clap::value_parser!(u16).range(..=5_000))]
     fleet: u16,
+    /// Wait between trials, in milliseconds. Without it, the last trial's queen may still be reconnecting
+    #[arg(long, value_name = "MS", default_value_t = 0)]
+    settle: u16,
     /// Use TLS and tokens
     #[arg(long)]
     secure: bool,
@@ -131,6 +134,7 @@ impl Failover {
         let ledger = cluster.file("ledger");
         let (mut times, mut gaps, mut follows) = (Vec::new(), Vec::new(), Vec::new());
         for trial in 1..=self.trials {
+            sleep(Duration::from_millis(self.settle.into())).await;
             let (time, gap, followed) = self.trial(&mut cluster, (&writer, &fleet), trial, &ledger).await?;
             follows.extend(followed);
             times.push(time);

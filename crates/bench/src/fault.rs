@@ -10,6 +10,9 @@ use serde::Serialize;
 
 use super::cluster::Cluster;
 
+/// How long a silent leader stays away after its replacement. Queens take a shorter absence as jitter, and wait longer.
+const OUTAGE: Duration = Duration::from_millis(300);
+
 /// What is done to the leader.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum, Serialize)]
 #[serde(rename_all = "snake_case")]
@@ -50,6 +53,9 @@ impl Mode {
 
     /// Repairs the fault.
     pub(super) async fn heal(self, cluster: &mut Cluster, leader: u64) -> anyhow::Result<()> {
+        if matches!(self, Self::Pause | Self::Isolate) {
+            tokio::time::sleep(OUTAGE).await;
+        }
         match self {
             Self::Kill | Self::Stop => cluster.restart(leader).await,
             Self::Pause => cluster.signal(leader, Signal::CONT),

@@ -38,6 +38,9 @@ pub(super) struct Latency {
     /// Number of nodes to submit one at a time
     #[arg(long, value_name = "N", default_value_t = 500, value_parser = clap::value_parser!(u32).range(1..=100_000))]
     trips: u32,
+    /// Use TLS and tokens
+    #[arg(long)]
+    secure: bool,
     /// Number of runs
     #[arg(long, value_name = "N", default_value_t = 3, value_parser = clap::value_parser!(u32).range(1..=1_000))]
     runs: u32,
@@ -54,7 +57,7 @@ struct Report {
 
 impl Latency {
     pub(super) fn run(&self, target: &Target, console: &Console) -> anyhow::Result<Exit> {
-        let trial = Trial { rate: self.rate, seconds: self.seconds, trips: self.trips };
+        let trial = Trial { rate: self.rate, seconds: self.seconds, trips: self.trips, secure: self.secure };
         let mut runs = Vec::new();
         for number in 1..=self.runs {
             let run = runtime::block_on(trial.run(target))?;

@@ -52,6 +52,9 @@ pub(crate) struct Schedule {
     /// Use TLS and tokens
     #[arg(long)]
     secure: bool,
+    /// Send all requests to a follower, which forwards them
+    #[arg(long)]
+    via_follower: bool,
     /// Number of runs
     #[arg(long, value_name = "N", default_value_t = 5, value_parser = clap::value_parser!(u32).range(1..=1_000))]
     runs: u32,
@@ -81,6 +84,7 @@ impl Schedule {
             auto_prefetch: self.prefetch.is_none(),
             round_trip_ms: self.round_trip,
             secure: self.secure,
+            via_follower: self.via_follower,
         };
         let mut runs = Vec::new();
         for number in 1..=self.runs {

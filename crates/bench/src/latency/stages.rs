@@ -6,8 +6,8 @@ use serde::Serialize;
 use crate::range::Range;
 use crate::usage::{metrics, value};
 
-/// The mean duration of the stages of one log entry. Each node needs three consecutive entries: submission, assignment
-/// and result.
+/// The mean duration of the stages of one log entry. Each node needs two consecutive entries: its submission with its
+/// assignment, and its result.
 #[derive(Debug, Clone, Copy, Serialize)]
 pub(super) struct Stages {
     /// The time from proposing an entry to applying it.

@@ -40,6 +40,7 @@ pub(super) struct Trial {
     pub(super) rate: u32,
     pub(super) seconds: u32,
     pub(super) trips: u32,
+    pub(super) secure: bool,
 }
 
 /// The results of one run.
@@ -58,7 +59,14 @@ pub(super) struct Run {
 
 impl Trial {
     pub(super) async fn run(&self, target: &Target) -> anyhow::Result<Run> {
-        let shape = Shape { queens: 3, foragers: FORAGERS, slots: SLOTS, log: Some(timeline::LOG), ..Shape::default() };
+        let shape = Shape {
+            queens: 3,
+            foragers: FORAGERS,
+            slots: SLOTS,
+            log: Some(timeline::LOG),
+            secure: self.secure,
+            ..Shape::default()
+        };
         let cluster = Cluster::start(shape, &[], target).await?;
         let before = cluster.healthy().await?;
         let leader = cluster.client_of(before.leader)?;
@@ -106,11 +114,12 @@ async fn round_trips(cluster: &Cluster, number: u32) -> anyhow::Result<Vec<Durat
 pub(crate) async fn round_trip(client: &Client, id: &str) -> anyhow::Result<Duration> {
     let graph = json!({"id": id, "nodes": {"only": {"tool": "noop"}}}).to_string();
     let began = SystemClocks::monotonic();
-    client.submit(graph, "application/json").await?;
-    let answer = client.ask(&Ask::read(format!("/v1/graphs/{id}?wait=5s"))).await?;
+    let mut graph = client.submit_and_wait_briefly(graph, "application/json").await?.graph;
+    if graph.finished_at.is_none() {
+        graph = client.ask(&Ask::read(format!("/v1/graphs/{id}?wait=5s"))).await?.json()?;
+    }
     let took = SystemClocks::monotonic().saturating_sub(began);
-    let graph: Value = answer.json()?;
-    ensure!(graph["state"] == "succeeded", "graph {id} is {}", graph["state"]);
+    ensure!(graph.state == "succeeded", "graph {id} is {}", graph.state);
     Ok(took)
 }
 

@@ -47,6 +47,7 @@ pub(super) struct Trial {
     pub(super) auto_prefetch: bool,
     pub(super) round_trip_ms: u16,
     pub(super) secure: bool,
+    pub(super) via_follower: bool,
 }
 
 /// The results of one run.
@@ -90,7 +91,7 @@ impl Trial {
         };
         let cluster = Cluster::start(shape, &tools, target).await?;
         let before = cluster.healthy().await?;
-        let client = cluster.client_of(before.leader)?;
+        let client = cluster.client_of(if self.via_follower { before.leader % 3 + 1 } else { before.leader })?;
         for tool in &tools {
             client.put_tool(&ManifestDocument::from(&tool.manifest)).await?;
         }

@@ -87,6 +87,8 @@ lay_out() {
   install -D -m 0644 -t "$share/antfarm/monitoring" deploy/monitoring/{alerts.yml,dashboard.json,prometheus.yml}
   install -D -m 0644 -t "$doc" README.md CHANGELOG.md LICENSE-APACHE LICENSE-MIT
   install -D -m 0644 -t "$doc/docs" docs/*.md
+  install -D -m 0644 -t "$doc/docs/decisions" docs/decisions/*.md
+  install -D -m 0644 -t "$doc/docs/images" docs/images/*
   install -m 0644 deploy/package/copyright "$doc"
   printf 'antfarm (%s) stable; urgency=medium\n\n  * See CHANGELOG.md.\n\n -- %s  %s\n' \
     "$version" "$maintainer" "$(date --utc --rfc-email --date "@$SOURCE_DATE_EPOCH")" | gzip -9 --no-name > "$doc/changelog.gz"

@@ -144,7 +144,7 @@ fn the_fence_refuses_a_write_from_an_attempt_that_outlived_its_lease() {
     publishing.release("before", &late);
     publishing.release("behind", &late);
     assert_eq!(publishing.wait_for_checks(2), [format!("{newer} 0"), format!("{late} 76")]);
-    let left = |fence: &str| publishing.scratch.path(&format!(".next.{fence}")).exists();
+    let left = |fence: &str| publishing.scratch.path(&format!(".report.{fence}")).exists();
     assert_eq!((left(&newer), left(&late)), (false, true), "what the late attempt made was never moved");
     publishing.cluster.forager_named(&forager).resume();
     publishing.wait_for_forager_state(&forager, "ready");

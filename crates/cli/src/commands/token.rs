@@ -54,7 +54,8 @@ enum Command {
 ///
 /// The secret is printed once, on standard output. The cluster receives only its hash.
 ///
-/// `read` may read everything except tokens and backups. `submit` may also submit and control graphs and schedules.
+/// `read` may read everything except tokens, backups, diagnostics and a prune's preview.
+/// `submit` may also submit and control graphs and schedules.
 /// `operate` may do everything.
 #[derive(Debug, Args)]
 #[command(after_long_help = include_str!("../help/token-create.txt"))]

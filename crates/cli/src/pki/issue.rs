@@ -79,6 +79,7 @@ impl Issue {
         let (members, store) = (inventory.members(), inventory.queens[0].1.store());
         let (mut written, mut next_steps) = (Vec::new(), Vec::new());
         let daemons = self.daemons(inventory)?;
+        let is_renewal = daemons.iter().all(|daemon| inventory.daemons.contains(daemon));
         let names = names::check(&daemons, dir, (&authority, cluster), &self.certificates.san, console)?;
         for (daemon, names) in daemons.into_iter().zip(&names) {
             written.push(daemon.issue(dir, &authority, names, self.certificates.valid_for)?);
@@ -109,6 +110,7 @@ impl Issue {
         console.result(&json!({"hosts": written}), || hosts::table(&written))?;
         let distribute = match release {
             Some(release) => format!("run `{}`", release.export(dir)?),
+            None if is_renewal => "copy queen/ and forager/ from each directory to /etc/antfarm on its host".to_owned(),
             None => "copy the content of each directory to /etc/antfarm on its host".to_owned(),
         };
         console.hint(&format!("{distribute}; running daemons need no restart"));

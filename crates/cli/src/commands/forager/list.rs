@@ -64,7 +64,7 @@ impl List {
             document["revoked"] = json!(revoked);
         }
         console.result(&document, || table.render())?;
-        if none_registered {
+        if none_registered && revoked.is_empty() {
             console.info("no forager has registered yet; start one with `antfarm forager run`");
         }
         Ok(Exit::Done)

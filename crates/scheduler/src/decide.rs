@@ -19,6 +19,7 @@ mod reservations;
 mod retention;
 mod schedule_plan;
 mod speculation;
+mod unvisited;
 
 use antfarm_model::{Elapsed, ForagerNo, WallTime};
 use antfarm_planted::{Bug, planted};
@@ -88,6 +89,21 @@ pub fn decide(
     let placer = Placer::new(state, in_flight, now, liveness, &liveness_changes);
     commands.extend(assign::assign(placer, budget.instances));
     commands
+}
+
+/// The assignments that [`decide`] adds to its `other` commands, found without the index of pools. Tests compare the two.
+/// O(subqueues).
+pub fn assign_exhaustively(
+    state: &State,
+    in_flight: &InFlight,
+    now: Now,
+    liveness: &Liveness,
+    other: &[Command],
+) -> Vec<Command> {
+    let liveness_changes = other.iter().filter_map(liveness_subject).collect();
+    let mut placer = Placer::new(state, in_flight, now, liveness, &liveness_changes);
+    placer.is_exhaustive = true;
+    assign::assign(placer, Budget::default().instances)
 }
 
 /// The forager that a `Suspect`, `Trust` or `Lose` command names.

@@ -6,7 +6,9 @@
 mod allocations;
 mod forager_set;
 mod free;
+mod offers;
 mod open_attempts;
+mod pools;
 mod ready;
 mod roots;
 mod schedules;
@@ -33,6 +35,7 @@ use unproven::Unproven;
 
 pub(crate) use allocations::Spare;
 pub(crate) use free::Capacity;
+pub(crate) use pools::{Cap, Pool, PoolId, PoolInputs, Priority};
 pub use ready::Demand;
 pub(crate) use roots::Roots;
 pub(crate) use shares::{Rank, Shares};
@@ -57,6 +60,7 @@ pub(crate) struct Index {
     pub(crate) timers: Timers,
     pub(crate) waits: waits::Waits,
     pub(crate) free: FreeSlots,
+    pub(crate) offers: offers::Offers,
     pub(crate) allocations: allocations::Allocations,
     /// The foragers that choose their prefetch depth automatically.
     pub(crate) auto_prefetching: BTreeSet<ForagerNo>,
@@ -90,6 +94,7 @@ impl Index {
                     }
                 }
             }
+            index.offers.touch(forager.no);
             index.refresh_forager(forager, core.applied.index);
             index.timers.add_forager(core, forager);
         }
@@ -162,7 +167,9 @@ impl Index {
     /// Builds or drops the index of the fair order, to match the configured order. O(graphs) when it builds the index.
     pub(crate) fn sync_fair_order(&mut self, core: &Core) {
         if core.settings.is_none_or(|settings| settings.order != Order::Fair) {
-            self.shares = None;
+            if self.shares.take().is_some() {
+                self.ready.touch_all();
+            }
         } else if self.shares.is_none() {
             self.shares = Some(Shares::default());
             self.ready.changed.extend(core.graphs.keys());
@@ -172,27 +179,35 @@ impl Index {
     /// Updates the indexes that only `decide` reads, after the attempts or limits of these tools and graphs have
     /// changed.
     pub(crate) fn refresh_limits(&mut self, core: &Core, mut tools: BTreeSet<ToolNo>, mut graphs: BTreeSet<GraphNo>) {
+        let most = |graph| core.graphs.get(&graph).and_then(|graph| graph.shape().max_parallel());
         tools.extend(self.throttle.due(core.elapsed));
-        for tool in tools {
-            if self.throttle.refresh_tool(tool, core.limiter(tool), core.elapsed) {
-                self.ready.touch_tool(tool);
-            }
-        }
+        tools.retain(|tool| self.throttle.refresh_tool(*tool, core.limiter(*tool), core.elapsed));
+        tools.extend(self.free.toggled.drain(..));
         for &graph in &graphs {
-            let most = core.graphs.get(&graph).and_then(|graph| graph.shape().max_parallel());
-            let is_throttled = most.is_some_and(|most| self.parallel(graph) >= most);
+            let is_throttled = most(graph).is_some_and(|most| self.parallel(graph) >= most);
             if self.throttle.refresh_graph(graph, is_throttled) {
                 self.ready.touch_graph(graph);
             }
         }
-        let Self { ready, throttle, open_attempts, shares, .. } = self;
+        let Self { ready, throttle, open_attempts, shares, offers, free, .. } = self;
         if let Some(shares) = shares {
             graphs.extend(&ready.changed);
             for graph in graphs {
                 shares.refresh(graph, ready, open_attempts);
+                if most(graph).is_some() {
+                    ready.touch_graph(graph);
+                }
             }
         }
-        ready.reorder(throttle);
+        let must_rematch = offers.refresh(core);
+        let inputs = PoolInputs { core, offers, free, throttle, shares: shares.as_ref() };
+        if must_rematch {
+            ready.rematch(inputs);
+        }
+        ready.reorder(inputs);
+        for tool in tools {
+            ready.refresh_tool(tool, inputs);
+        }
     }
 
     /// Memory use in bytes. O(graphs).
@@ -210,6 +225,7 @@ impl Index {
             + self.ready.bytes()
             + self.timers.bytes()
             + self.waits.bytes()
+            + self.offers.bytes()
             + self.allocations.bytes()
     }
 }

@@ -62,7 +62,7 @@ pub use command::{
     RestoreCommand,
 };
 #[doc(hidden)]
-pub use decide::{Evaluated, Evaluations, ItemKeys};
+pub use decide::{Evaluated, Evaluations, ItemKeys, assign_exhaustively};
 #[doc(hidden)]
 pub use explain::{FlowReason, Shortage};
 #[doc(hidden)]

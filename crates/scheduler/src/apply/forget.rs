@@ -48,6 +48,7 @@ impl Step<'_> {
         self.set_tools(forager, BTreeSet::new());
         self.state.core.foragers.remove(&forager);
         self.state.index.foragers.remove(&name);
+        self.state.index.offers.touch(forager);
         self.state.index.free.remove(forager);
         self.state.index.allocations.remove(forager);
         self.state.index.auto_prefetching.remove(&forager);

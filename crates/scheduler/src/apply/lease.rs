@@ -40,7 +40,7 @@ impl Step<'_> {
         }
     }
 
-    /// The forager's mutable record, if `incarnation` is current. This skips the index refresh, so changes must affect
+    /// The forager's mutable record, if `incarnation` is current. This refreshes only its offer, so changes must affect
     /// neither slots nor attempts.
     pub(super) fn registration(
         &mut self,
@@ -48,6 +48,7 @@ impl Step<'_> {
         incarnation: Incarnation,
     ) -> Result<&mut ForagerRecord, Refusal> {
         self.incarnation(forager, incarnation)?;
+        self.state.index.offers.touch(forager);
         self.state.core.foragers.get_mut(&forager).map(Arc::make_mut).ok_or(Refusal::UnknownForager)
     }
 

@@ -52,6 +52,7 @@ impl Step<'_> {
                 attempt.incarnation = incarnation;
             }
         });
+        self.state.index.offers.touch(forager);
         self.cancel_removal(forager);
         self.clear_quarantines(forager);
         self.set_tools(forager, tools);

@@ -14,6 +14,7 @@ impl Step<'_> {
                 self.incarnation(*forager, *incarnation)?;
                 let capacity = capacity.clone().filter(|capacity| capacity.resources.is_valid());
                 self.change_forager(*forager, |record| record.capacity = capacity);
+                self.state.index.offers.touch(*forager);
             }
             ResourceCommand::Reserve(all) => {
                 let is_valid = |one: &&Reservation| {

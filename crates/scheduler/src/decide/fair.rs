@@ -1,8 +1,8 @@
 //! The fair order: the next instance of a cost class comes from the graph with the lowest [`Rank`].
 //!
-//! A subqueue holds the ready instances that the same foragers may run. A decision visits each unthrottled subqueue
-//! once, and visits a graph only when it is first in a subqueue that a forager can serve. Graphs that wait for a busy
-//! or missing tool therefore cost nothing.
+//! A subqueue holds the ready instances that the same foragers may run. A decision visits each subqueue that graphs
+//! share and a forager has room for, and visits a graph only when it is first in a subqueue that a forager can serve.
+//! Graphs that wait for a busy or missing tool therefore cost nothing.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, BinaryHeap};
@@ -12,6 +12,7 @@ use antfarm_model::{CostClass, ForagerNo, GraphNo};
 
 use super::placer::Placer;
 use super::queue::{ClassQueue, Queue};
+use super::unvisited::Unvisited;
 use crate::index::{Rank, Shares, SubqueueId};
 use crate::state::InstanceId;
 
@@ -24,6 +25,7 @@ type Graphs<'a> = Peekable<Box<dyn Iterator<Item = &'a Rank> + 'a>>;
 pub(super) struct FairQueue<'a> {
     shares: &'a Shares,
     class: CostClass,
+    unvisited: Unvisited<'a>,
     /// The unvisited graphs of each subqueue.
     subqueues: Vec<(&'a SubqueueId, Graphs<'a>)>,
     /// The first unvisited graph of each subqueue that a forager may be able to serve.
@@ -42,6 +44,7 @@ impl<'a> FairQueue<'a> {
         let mut queue = Self {
             shares,
             class,
+            unvisited: Unvisited::empty(class),
             subqueues: Vec::new(),
             next_graphs: BinaryHeap::new(),
             queues: BTreeMap::new(),
@@ -53,19 +56,13 @@ impl<'a> FairQueue<'a> {
         if !placer.has_room_anywhere() {
             return queue;
         }
-        let state = placer.state;
-        for subqueue in state
-            .index
-            .ready
-            .subqueues(class)
-            .map(|(_, subqueue)| subqueue)
-            .chain(placer.permits.released_subqueues(class))
-        {
-            if placer.could_place(class, subqueue) {
-                let graphs: Box<dyn Iterator<Item = &Rank>> = Box::new(shares.waiting_in(class, subqueue));
-                queue.subqueues.push((subqueue, graphs.peekable()));
-                queue.push_next_graph(queue.subqueues.len() - 1);
-            }
+        let (unvisited, at_once) = Unvisited::of_class(placer, class);
+        queue.unvisited = unvisited;
+        for subqueue in at_once {
+            queue.add(placer, subqueue);
+        }
+        while queue.unvisited.peek().is_some_and(|next| next.rank.is_none()) {
+            queue.add_next(placer);
         }
         // Visit graphs with an `End` in flight right away: they will have fewer open attempts, and so a better rank,
         // than the index shows.
@@ -75,16 +72,34 @@ impl<'a> FairQueue<'a> {
         queue
     }
 
+    fn add_next(&mut self, placer: &mut Placer<'a>) {
+        if let Some(subqueue) = self.unvisited.advance(placer) {
+            self.add(placer, subqueue);
+        }
+    }
+
+    fn add(&mut self, placer: &Placer<'a>, subqueue: &'a SubqueueId) {
+        if placer.could_place(self.class, subqueue) {
+            let graphs: Box<dyn Iterator<Item = &Rank>> = Box::new(self.shares.waiting_in(self.class, subqueue));
+            self.subqueues.push((subqueue, graphs.peekable()));
+            self.push_next_graph(self.subqueues.len() - 1);
+        }
+    }
+
     fn push_next_graph(&mut self, at: usize) {
         self.next_graphs.extend(self.subqueues[at].1.peek().map(|rank| Reverse((**rank, at))));
     }
 
     /// Visits the unvisited graphs whose rank is better than that of every graph in `active`.
     fn admit(&mut self, placer: &mut Placer<'a>) {
-        while let Some(&Reverse((rank, at))) = self.next_graphs.peek() {
-            if self.active.first().is_some_and(|first| *first <= rank) {
-                return;
+        loop {
+            let (active, next) = (self.active.first().copied(), self.next_graphs.peek().map(|next| next.0));
+            let best = active.into_iter().chain(next.map(|(rank, _)| rank)).min();
+            if self.unvisited.peek().is_some_and(|unvisited| best.is_none() || unvisited.rank < best) {
+                self.add_next(placer);
+                continue;
             }
+            let Some((_, at)) = next.filter(|_| best != active) else { return };
             self.next_graphs.pop();
             if placer.has_place(self.class, self.subqueues[at].0) {
                 self.visit_first(placer, at);
@@ -142,6 +157,14 @@ impl<'a> ClassQueue<'a> for FairQueue<'a> {
         }
         self.next_graphs.clear();
         (0..self.subqueues.len()).for_each(|at| self.visit_first(placer, at));
+        self.unvisited.begin_prefetching(placer);
+        while !self.blocks_prefetching
+            && let Some(subqueue) = self.unvisited.next_possible_blocker(placer)
+        {
+            if let Some(rank) = self.shares.waiting_in(self.class, subqueue).next() {
+                self.visit(placer, rank.graph);
+            }
+        }
     }
 
     fn blocks_prefetching(&self) -> bool {

@@ -27,8 +27,11 @@ impl<'a> Permits<'a> {
 
     /// Whether the limits allow one more attempt from the subqueue.
     pub(super) fn allow(&mut self, subqueue: &SubqueueId) -> bool {
-        self.of_tool(subqueue.tool).is_none_or(|left| *left > 0)
-            && subqueue.capped.is_none_or(|graph| *self.of_graph(graph) > 0)
+        self.allow_tool(subqueue.tool) && subqueue.capped.is_none_or(|graph| *self.of_graph(graph) > 0)
+    }
+
+    pub(super) fn allow_tool(&mut self, tool: ToolNo) -> bool {
+        self.of_tool(tool).is_none_or(|left| *left > 0)
     }
 
     /// Consumes the permits that [`allow`](Self::allow) found.
@@ -37,14 +40,18 @@ impl<'a> Permits<'a> {
         self.of_tools.get_mut(&subqueue.tool).into_iter().chain(of_graph).for_each(|left| *left -= 1);
     }
 
-    /// The subqueues that the index marks as throttled, but that may have a permit again because time has passed or an
-    /// `End` is in flight.
-    pub(super) fn released_subqueues(&self, class: CostClass) -> BTreeSet<&'a SubqueueId> {
-        let (ready, throttle) = (&self.state.index.ready, &self.state.index.throttle);
+    /// The throttled tools that may have a permit again, because time has passed or an `End` is in flight.
+    pub(super) fn released_tools(&self) -> BTreeSet<ToolNo> {
+        let throttle = &self.state.index.throttle;
         let tools = throttle.due(self.now).chain(self.closed.tools.keys().copied());
-        let of_tools = tools.flat_map(|tool| ready.subqueues_of_tool(class, tool));
-        let of_graphs = self.closed.graphs.keys().flat_map(|graph| ready.subqueues_of_graph(class, *graph));
-        of_tools.chain(of_graphs).filter(|subqueue| throttle.is_throttled(subqueue)).collect()
+        tools.filter(|tool| throttle.holds_tool(*tool)).collect()
+    }
+
+    /// The subqueues of the throttled graphs that have an `End` in flight.
+    pub(super) fn released_subqueues(&self, class: CostClass) -> impl Iterator<Item = &'a SubqueueId> {
+        let index = &self.state.index;
+        let graphs = self.closed.graphs.keys().filter(move |graph| index.throttle.holds_graph(**graph));
+        graphs.flat_map(move |graph| index.ready.subqueues_of_graph(class, *graph))
     }
 
     pub(super) fn graphs_with_ends(&self) -> Vec<GraphNo> {

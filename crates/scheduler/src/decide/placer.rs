@@ -16,7 +16,7 @@ use super::Now;
 use super::in_flight::InFlight;
 use super::liveness::Liveness;
 use super::permits::Permits;
-use crate::index::{Capacity, SubqueueId};
+use crate::index::{Capacity, PoolId, SubqueueId};
 use crate::machine::State;
 use crate::state::{CLASSES, ClosedAttempt, Ending, FileSupport, Forager, InstanceId};
 
@@ -29,6 +29,8 @@ pub(super) enum Place {
     /// No instance of this node can be placed, for example because all free foragers rejected the node. Other nodes in
     /// the subqueue might be.
     SkipNode,
+    /// No instance of this graph can be placed.
+    SkipGraph,
     /// No forager has the resources for this node, but one may have them for a smaller node in the subqueue.
     TooLarge,
     /// No instance in this subqueue can be placed.
@@ -44,6 +46,8 @@ pub(super) struct Placer<'a> {
     pub(super) in_flight: &'a InFlight,
     pub(super) now: Now,
     pub(super) permits: Permits<'a>,
+    /// Whether to ignore the pools and visit every subqueue, which only tests do.
+    pub(super) is_exhaustive: bool,
     liveness: &'a Liveness,
     /// Foragers for which this decision proposes `Suspect`, `Trust` or `Lose`. They get no work.
     liveness_changes: &'a BTreeSet<ForagerNo>,
@@ -78,6 +82,7 @@ impl<'a> Placer<'a> {
             in_flight,
             now,
             permits: Permits::new(state, in_flight, now.elapsed),
+            is_exhaustive: false,
             liveness,
             liveness_changes,
             freed: in_flight.freed(state),
@@ -118,6 +123,15 @@ impl<'a> Placer<'a> {
         }
     }
 
+    /// Like [`Self::could_place`], for all subqueues of a pool.
+    pub(super) fn could_serve(&self, class: CostClass, PoolId { tool, foragers, .. }: &PoolId) -> bool {
+        let Some(foragers) = foragers else {
+            return self.candidates(Capacity::Room, class, Some(*tool), ForagerNo(0)).next().is_some();
+        };
+        let serves = |no| foragers.contains(no) && self.state.forager(no).is_some_and(|it| it.may_use(*tool));
+        self.state.index.free.has_room_among(class, *tool, foragers) || self.freed.keys().copied().any(serves)
+    }
+
     /// Whether the limits allow another attempt from the subqueue, and a forager that could run it has the wanted
     /// capacity.
     pub(super) fn has_place(&mut self, class: CostClass, subqueue: &SubqueueId) -> bool {
@@ -145,7 +159,7 @@ impl<'a> Placer<'a> {
             return Place::Full; // the rest of the subqueue uses the same tool, so it waits too
         }
         if self.state.graph_restore_wait(id.graph, self.now.elapsed).is_some() {
-            return Place::SkipNode;
+            return Place::SkipGraph;
         }
         if subqueue.size.is_some() {
             return self.place_request(class, subqueue, id);
@@ -178,8 +192,12 @@ impl<'a> Placer<'a> {
 
     /// The first forager in registry order with capacity for the subqueue, if the limits allow another attempt.
     fn first_place(&mut self, class: CostClass, subqueue: &SubqueueId) -> Option<ForagerNo> {
+        if self.permits.allow(subqueue) { self.first_forager(class, subqueue) } else { None }
+    }
+
+    /// The first forager in registry order with capacity for the subqueue.
+    pub(super) fn first_forager(&mut self, class: CostClass, subqueue: &SubqueueId) -> Option<ForagerNo> {
         match &subqueue.pin {
-            _ if !self.permits.allow(subqueue) => None,
             Some(_) => self.pinned(subqueue).filter(|no| self.accepts(class, Some(subqueue.tool), *no)),
             None => self.first_for((class, Some(subqueue.tool), subqueue.requires.clone(), subqueue.files)),
         }

@@ -2,7 +2,7 @@
 //!
 //! A subqueue holds the ready instances that the same foragers may run. A decision costs O(log n) per assignment. It
 //! visits a subqueue only when the subqueue's first instance is next and capacity remains. Before prefetching, it
-//! visits all unthrottled subqueues once.
+//! also visits those that may wait for a slot.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeSet, BinaryHeap};
@@ -11,6 +11,7 @@ use std::iter::Peekable;
 use antfarm_model::{CostClass, ForagerNo, GraphNo, NodeNo, Span};
 
 use super::placer::{Place, Placer};
+use super::unvisited::Unvisited;
 use crate::index::{QueueItem, QueuePosition, SubqueueId};
 use crate::state::InstanceId;
 
@@ -29,15 +30,12 @@ pub(super) trait ClassQueue<'a> {
 /// The ready instances of one subqueue.
 type Items<'a> = Peekable<Box<dyn Iterator<Item = QueueItem> + 'a>>;
 
-/// The subqueues of a class, with the first instance of each.
-type SubqueuesByHead<'a> = Peekable<Box<dyn Iterator<Item = (&'a QueueItem, &'a SubqueueId)> + 'a>>;
-
 /// The ready instances of one cost class, or of one graph in that class, merged in order from their subqueues.
 pub(super) struct Queue<'a> {
     class: CostClass,
     only: Option<GraphNo>,
     /// Subqueues that have not joined the merge yet, ordered by their first instance.
-    unmerged: SubqueuesByHead<'a>,
+    unmerged: Unvisited<'a>,
     subqueues: Vec<(&'a SubqueueId, Items<'a>)>,
     heads: BinaryHeap<Reverse<(QueueItem, usize)>>,
     /// During prefetching, the subqueues whose next instance cannot be prefetched and waits for a free slot.
@@ -46,9 +44,8 @@ pub(super) struct Queue<'a> {
 
 impl<'a> Queue<'a> {
     pub(super) fn of_class(placer: &mut Placer<'a>, class: CostClass) -> Self {
-        let by_head = Box::new(placer.state.index.ready.subqueues(class));
-        let released = placer.permits.released_subqueues(class);
-        Self::new(placer, class, None, by_head, released)
+        let (unmerged, at_once) = Unvisited::of_class(placer, class);
+        Self::new(placer, class, None, unmerged, at_once)
     }
 
     pub(super) fn of_graph(
@@ -57,17 +54,17 @@ impl<'a> Queue<'a> {
         graph: GraphNo,
         subqueues: &'a [SubqueueId],
     ) -> Self {
-        Self::new(placer, class, Some(graph), Box::new(std::iter::empty()), subqueues)
+        Self::new(placer, class, Some(graph), Unvisited::empty(class), subqueues)
     }
 
     fn new(
         placer: &mut Placer<'a>,
         class: CostClass,
         only: Option<GraphNo>,
-        by_head: Box<dyn Iterator<Item = (&'a QueueItem, &'a SubqueueId)> + 'a>,
+        unmerged: Unvisited<'a>,
         at_once: impl IntoIterator<Item = &'a SubqueueId>,
     ) -> Self {
-        let (unmerged, subqueues, heads) = (by_head.peekable(), Vec::new(), BinaryHeap::new());
+        let (subqueues, heads) = (Vec::new(), BinaryHeap::new());
         let mut queue = Self { class, only, unmerged, subqueues, heads, need_slots: None };
         at_once.into_iter().for_each(|subqueue| queue.add(placer, subqueue));
         queue
@@ -75,13 +72,14 @@ impl<'a> Queue<'a> {
 
     /// Adds to the merge each subqueue whose first instance precedes all current heads, while capacity remains.
     fn admit(&mut self, placer: &mut Placer<'a>) {
-        while let Some(&(front, subqueue)) = self.unmerged.peek() {
-            let is_next = self.heads.peek().is_none_or(|Reverse((head, _))| front < head);
+        while let Some(next) = self.unmerged.peek() {
+            let is_next = self.heads.peek().is_none_or(|Reverse((head, _))| next.front < *head);
             if !is_next || !placer.has_capacity_left(self.class) {
                 return;
             }
-            self.unmerged.next();
-            self.add(placer, subqueue);
+            if let Some(subqueue) = self.unmerged.advance(placer) {
+                self.add(placer, subqueue);
+            }
         }
     }
 
@@ -157,6 +155,11 @@ impl<'a> ClassQueue<'a> for Queue<'a> {
                     self.subqueues[at].1 = self.waiting(placer, subqueue, (head.deadline, graph, NodeNo(node.0 + 1)));
                     self.push_head(placer, at);
                 }
+                Place::SkipGraph => {
+                    let end = (head.deadline, head.instance.graph, NodeNo(u32::MAX));
+                    self.subqueues[at].1 = self.waiting(placer, subqueue, end);
+                    self.push_head(placer, at);
+                }
                 Place::TooLarge => {
                     let after = (head.deadline, head.instance.graph, NodeNo(head.instance.node.0 + 1));
                     if let Some(next) = placer.next_fitting((self.class, subqueue, self.only), after) {
@@ -179,7 +182,10 @@ impl<'a> ClassQueue<'a> for Queue<'a> {
         self.heads.clear();
         self.need_slots = Some(BTreeSet::new());
         (0..self.subqueues.len()).for_each(|subqueue| self.push_first_head(placer, subqueue));
-        while let Some((_, subqueue)) = self.unmerged.next() {
+        self.unmerged.begin_prefetching(placer);
+        while !self.blocks_prefetching()
+            && let Some(subqueue) = self.unmerged.next_possible_blocker(placer)
+        {
             self.add(placer, subqueue);
         }
     }

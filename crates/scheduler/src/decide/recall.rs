@@ -21,7 +21,10 @@ pub fn recalls(state: &State, liveness: &Liveness) -> Vec<(ForagerNo, AttemptId)
     if holders.is_empty() {
         return recalled;
     }
-    for class in CostClass::ALL.into_iter().filter(|class| state.index.ready.subqueues(*class).next().is_none()) {
+    for class in CostClass::ALL
+        .into_iter()
+        .filter(|class| state.index.ready.pools(*class).are_all_throttled(&state.index.throttle))
+    {
         let available = state.foragers().filter(|forager| liveness.accepts_work(forager));
         let free_slots = available.map(|forager| (forager, forager.free(class, &[0; CLASSES])));
         let mut idle: Vec<(&Forager, u32)> = free_slots.filter(|(_, free)| *free > 0).collect();

@@ -4,6 +4,7 @@ use antfarm_model::{CostClass, Labels, Name, ToolNo};
 
 use super::reason::{Obstacle, Reason};
 use super::{MAX_LISTED, View};
+use crate::index::{QueueItem, SubqueueId};
 use crate::machine::State;
 use crate::state::{Forager, ForagerState, InstanceId};
 
@@ -14,12 +15,18 @@ impl State {
     /// The first ready instance of each subqueue of a cost class. A subqueue holds the instances that the same foragers
     /// may run.
     pub fn ready_fronts(&self, class: CostClass) -> impl Iterator<Item = InstanceId> {
-        self.index.ready.all_subqueues(class).map(|(head, _)| head.instance)
+        self.unthrottled_first(class).map(|(head, _)| head.instance)
     }
 
     /// The last ready instance of each subqueue of a cost class, in the order of [`State::ready_fronts`].
     pub fn ready_backs(&self, class: CostClass) -> impl Iterator<Item = InstanceId> {
-        self.index.ready.all_subqueues(class).filter_map(move |(_, subqueue)| self.index.ready.last(class, subqueue))
+        self.unthrottled_first(class).filter_map(move |(_, subqueue)| self.index.ready.last(class, subqueue))
+    }
+
+    fn unthrottled_first(&self, class: CostClass) -> impl Iterator<Item = (&QueueItem, &SubqueueId)> {
+        [false, true].into_iter().flat_map(move |wanted| {
+            self.index.ready.subqueues(class).filter(move |(_, it)| self.index.throttle.is_throttled(it) == wanted)
+        })
     }
 }
 
@@ -122,7 +129,7 @@ impl View<'_> {
             let open = self.state.index.open_attempts.open_in(self.id.graph)[tool.class.index()];
             return Reason::FairShare { class: tool.class, open, others: graphs - 1 };
         }
-        let before = self.state.index.ready.count_ahead(shape, self.id, MAX_AHEAD);
+        let before = self.state.index.ready.count_ahead(shape, self.id, &self.state.index.throttle, MAX_AHEAD);
         if before > 0 {
             Reason::InQueue { class: tool.class, before, full }
         } else {

@@ -4,12 +4,14 @@ use std::collections::BTreeMap;
 
 use antfarm_model::ForagerNo;
 
+use crate::collections::of_map;
+
 /// Foragers per block.
 const BLOCK: u32 = u64::BITS;
 
 /// A set of foragers.
-#[derive(Debug, Default, PartialEq)]
-pub(super) struct ForagerSet(
+#[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct ForagerSet(
     /// One bit per forager, by block number. Empty blocks are not stored.
     BTreeMap<u32, u64>,
 );
@@ -31,6 +33,22 @@ impl ForagerSet {
         self.0.is_empty()
     }
 
+    pub(crate) fn contains(&self, no: ForagerNo) -> bool {
+        self.0.get(&(no.0 / BLOCK)).is_some_and(|bits| bits & bit(no) != 0)
+    }
+
+    pub(super) fn intersect(mut self, other: &Self) -> Self {
+        self.0.retain(|block, bits| {
+            *bits &= other.0.get(block).unwrap_or(&0);
+            *bits != 0
+        });
+        self
+    }
+
+    pub(super) fn bytes(&self) -> usize {
+        of_map(&self.0)
+    }
+
     /// The members from `first` on, in registry order.
     pub(super) fn from(&self, first: ForagerNo) -> impl Iterator<Item = ForagerNo> + use<'_> {
         self.blocks_from(first).flat_map(members)
@@ -46,6 +64,16 @@ impl ForagerSet {
     fn blocks_from(&self, first: ForagerNo) -> impl Iterator<Item = (u32, u64)> + use<'_> {
         let (from, before) = (first.0 / BLOCK, bit(first) - 1);
         self.0.range(from..).map(move |(block, bits)| (*block, if *block == from { bits & !before } else { *bits }))
+    }
+}
+
+/// Removes a forager from the set of `key`, and that set once it is empty.
+pub(super) fn leave<K: Ord>(sets: &mut BTreeMap<K, ForagerSet>, key: &K, forager: ForagerNo) {
+    if let Some(foragers) = sets.get_mut(key) {
+        foragers.remove(forager);
+        if foragers.is_empty() {
+            sets.remove(key);
+        }
     }
 }
 

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use antfarm_model::{CostClass, ForagerNo, ToolNo};
 
-use super::forager_set::ForagerSet;
+use super::forager_set::{ForagerSet, leave};
 use crate::collections::of_map;
 use crate::state::{CLASSES, Forager, ForagerState, ToolQuarantine};
 
@@ -40,6 +40,8 @@ pub(crate) struct FreeSlots {
     running: BTreeMap<ToolNo, ForagerSet>,
     /// The last indexed values of each forager, so that a refresh updates only the differences.
     entered: BTreeMap<ForagerNo, IndexedForager>,
+    /// The tools that have gained their first forager or lost their last one in the current entry.
+    pub(super) toggled: Vec<ToolNo>,
 }
 
 /// The indexed values of one forager.
@@ -102,10 +104,23 @@ impl FreeSlots {
             }
         }
         if !before.has_same_tools(&entered) {
-            before.running().for_each(|tool| leave(&mut self.running, tool, no));
+            before.running().for_each(|tool| leave(&mut self.running, &tool, no));
+            let tools = before.running().chain(entered.running());
+            self.toggled.extend(tools.filter(|tool| !self.running.contains_key(tool)));
             entered.running().for_each(|tool| self.running.entry(tool).or_default().insert(no));
         }
         *before = entered;
+    }
+
+    /// Whether a forager, ready or not, offers the tool and is not quarantined for it.
+    pub(super) fn is_offered(&self, tool: ToolNo) -> bool {
+        self.running.contains_key(&tool)
+    }
+
+    /// Whether one of these foragers can run `tool`, and has a slot or prefetch room in `class`.
+    pub(crate) fn has_room_among(&self, class: CostClass, tool: ToolNo, foragers: &ForagerSet) -> bool {
+        let mut with_room = self.with[Capacity::Room as usize][class.index()].common(foragers, ForagerNo(0));
+        with_room.any(|no| self.running.get(&tool).is_some_and(|running| running.contains(no)))
     }
 
     /// The foragers from `first` on that have the wanted capacity in `class` and can run `tool`, if one is given, in
@@ -121,14 +136,5 @@ impl FreeSlots {
         let all = tool.is_none().then(|| with.from(first));
         let running = tool.and_then(|tool| self.running.get(&tool)).map(|running| with.common(running, first));
         all.into_iter().flatten().chain(running.into_iter().flatten())
-    }
-}
-
-fn leave(running: &mut BTreeMap<ToolNo, ForagerSet>, tool: ToolNo, forager: ForagerNo) {
-    if let Some(foragers) = running.get_mut(&tool) {
-        foragers.remove(forager);
-        if foragers.is_empty() {
-            running.remove(&tool);
-        }
     }
 }

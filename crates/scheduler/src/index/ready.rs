@@ -13,6 +13,7 @@ use std::ops::{Bound, Range};
 
 use antfarm_model::{CostClass, GraphNo, NodeNo, Resources, ToolNo, WallTime};
 
+use super::pools::{PoolInputs, Pools};
 use super::subqueues::{QueueItem, QueuePosition, SubqueueId, Subqueues};
 use super::throttle::Throttle;
 use crate::collections::{of_map, of_set};
@@ -171,19 +172,31 @@ impl ReadyQueues {
     }
 
     /// Updates the order of the subqueues, which only decisions read.
-    pub(crate) fn reorder(&mut self, throttle: &Throttle) {
-        self.classes.iter_mut().for_each(|subqueues| subqueues.reorder(throttle));
+    pub(crate) fn reorder(&mut self, inputs: PoolInputs<'_>) {
+        for (class, subqueues) in CostClass::ALL.into_iter().zip(&mut self.classes) {
+            subqueues.reorder(class, inputs);
+        }
         self.changed.clear();
     }
 
-    /// Marks a tool's subqueues as changed after the tool has become throttled or unthrottled.
-    pub(super) fn touch_tool(&mut self, tool: ToolNo) {
+    /// Updates the pools after a forager's properties have changed. O(subqueues).
+    pub(super) fn rematch(&mut self, inputs: PoolInputs<'_>) {
+        self.classes.iter_mut().for_each(|subqueues| subqueues.rematch(inputs));
+    }
+
+    /// Opens or closes a tool's pools.
+    pub(super) fn refresh_tool(&mut self, tool: ToolNo, inputs: PoolInputs<'_>) {
+        self.classes.iter_mut().for_each(|subqueues| subqueues.pools.refresh_tool(tool, inputs));
+    }
+
+    /// Marks all subqueues as changed.
+    pub(crate) fn touch_all(&mut self) {
         for subqueues in &mut self.classes {
-            subqueues.touch(subqueues.of_tool(tool).cloned().collect());
+            subqueues.touch(subqueues.by_front().map(|(_, subqueue)| subqueue.clone()).collect());
         }
     }
 
-    /// Marks a graph's subqueues as changed after the graph has become throttled or unthrottled.
+    /// Marks a graph's subqueues as changed after it has reached or left its limit, or got another rank.
     pub(super) fn touch_graph(&mut self, graph: GraphNo) {
         for class in CostClass::ALL {
             let subqueues = self.subqueues_of_graph(class, graph).cloned().collect();
@@ -191,8 +204,8 @@ impl ReadyQueues {
         }
     }
 
-    pub(crate) fn subqueues_of_tool(&self, class: CostClass, tool: ToolNo) -> impl Iterator<Item = &SubqueueId> {
-        self.classes[class.index()].of_tool(tool)
+    pub(crate) fn pools(&self, class: CostClass) -> &Pools {
+        &self.classes[class.index()].pools
     }
 
     /// The subqueues of a class that hold instances of a graph. O(log n) for each.
@@ -207,14 +220,9 @@ impl ReadyQueues {
         })
     }
 
-    /// Like [`subqueues`](Self::subqueues), followed by the throttled subqueues.
-    pub(crate) fn all_subqueues(&self, class: CostClass) -> impl Iterator<Item = (&QueueItem, &SubqueueId)> {
-        self.subqueues(class).chain(self.classes[class.index()].throttled())
-    }
-
-    /// The non-empty, unthrottled subqueues of a class, ordered by their first instances.
+    /// The subqueues of a class, ordered by their first instances.
     pub(crate) fn subqueues(&self, class: CostClass) -> impl Iterator<Item = (&QueueItem, &SubqueueId)> {
-        self.classes[class.index()].unthrottled()
+        self.classes[class.index()].by_front()
     }
 
     /// The instances of a subqueue, in order.
@@ -264,11 +272,12 @@ impl ReadyQueues {
     }
 
     /// The number of instances ahead of `id` in its class, counted up to `bound`.
-    pub(crate) fn count_ahead(&self, shape: &Shape, id: InstanceId, bound: usize) -> usize {
+    pub(crate) fn count_ahead(&self, shape: &Shape, id: InstanceId, throttle: &Throttle, bound: usize) -> usize {
         let (class, _, deadline) = key_of(shape, id.graph, id.node);
         let head = QueueItem { deadline, instance: id };
         let mut before = 0;
-        for (_, subqueue) in self.subqueues(CostClass::ALL[class]).take_while(|(front, _)| **front < head).take(bound) {
+        let earlier = self.subqueues(CostClass::ALL[class]).take_while(|(front, _)| **front < head);
+        for (_, subqueue) in earlier.filter(|(_, subqueue)| !throttle.is_throttled(subqueue)).take(bound) {
             before += self
                 .iter_subqueue(CostClass::ALL[class], subqueue)
                 .take_while(|other| *other < head)
@@ -285,7 +294,7 @@ impl ReadyQueues {
             .chain(self.parked.values().flat_map(BTreeMap::values))
             .map(|bucket| of_map(&bucket.ranges) + bucket.request_bytes())
             .sum();
-        ranges + of_set(&self.of_graph)
+        ranges + of_set(&self.of_graph) + self.classes.iter().map(Subqueues::bytes).sum::<usize>()
     }
 }
 

@@ -5,11 +5,12 @@ use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 use std::sync::Arc;
 
-use antfarm_model::{GraphNo, Labels, Name, NodeNo, ToolNo, WallTime};
+use antfarm_model::{CostClass, GraphNo, Labels, Name, NodeNo, ToolNo, WallTime};
 
+use super::pools::{PoolId, PoolInputs, Pools, Priority};
 use super::ready::Bucket;
 use super::size::{SizeClass, SizeMap};
-use super::throttle::Throttle;
+use crate::collections::of_map;
 use crate::state::{FileSupport, InstanceId, Shape};
 
 /// Identifies a subqueue: the ready instances that the same foragers may run, under the same limits.
@@ -61,10 +62,9 @@ pub(super) type Buckets = BTreeMap<(WallTime, GraphNo), Bucket>;
 #[derive(Debug, Clone, Default, PartialEq)]
 pub(super) struct Subqueues {
     all: BTreeMap<SubqueueId, Subqueue>,
-    /// The subqueues that are not at a limit, keyed by their first instance as of the last `reorder`.
-    unthrottled: BTreeMap<QueueItem, SubqueueId>,
-    /// The subqueues whose tool or graph is at a limit, keyed by their first instance.
-    throttled: BTreeMap<QueueItem, SubqueueId>,
+    /// The subqueues, keyed by their first instance as of the last `reorder`.
+    by_front: BTreeMap<QueueItem, SubqueueId>,
+    pub(super) pools: Pools,
     /// Subqueues that have changed since the last `reorder`.
     changed: Vec<SubqueueId>,
 }
@@ -73,9 +73,8 @@ pub(super) struct Subqueues {
 #[derive(Debug, Clone, Default, PartialEq)]
 struct Subqueue {
     buckets: Buckets,
-    /// The subqueue's key in `unthrottled` or `throttled`.
-    front: Option<QueueItem>,
-    is_throttled: bool,
+    /// The subqueue's pool and its place there, as of the last `reorder`.
+    membership: Option<(Arc<PoolId>, Priority)>,
     /// The smallest request in each bucket, as of the last `reorder`.
     sizes: SizeMap<(WallTime, GraphNo)>,
     /// The buckets with requests that have changed since then.
@@ -110,23 +109,39 @@ impl Subqueues {
     }
 
     /// Reorders the changed subqueues, so that a subqueue moves at most once per entry. O(log n) for each change.
-    pub(super) fn reorder(&mut self, throttle: &Throttle) {
-        let Self { all, unthrottled, throttled, changed } = self;
+    pub(super) fn reorder(&mut self, class: CostClass, inputs: PoolInputs<'_>) {
+        let Self { all, by_front, pools, changed } = self;
         for subqueue in changed.drain(..) {
             let Some(queue) = all.get_mut(&subqueue) else { continue };
             for key in queue.resized.drain(..) {
                 queue.sizes.set(key, queue.buckets.get(&key).and_then(Bucket::least));
             }
-            let (front, is_throttled) = (first_of(&queue.buckets), throttle.is_throttled(&subqueue));
-            if (front, is_throttled) != (queue.front, queue.is_throttled) {
-                let from = if queue.is_throttled { &mut *throttled } else { &mut *unthrottled };
-                queue.front.take().map(|before| from.remove(&before));
-                (queue.front, queue.is_throttled) = (front, is_throttled);
-                let to = if is_throttled { &mut *throttled } else { &mut *unthrottled };
-                front.map(|front| to.insert(front, subqueue.clone()));
+            let before = queue.membership.as_ref();
+            let after = first_of(&queue.buckets).map(|front| {
+                let same = before.map(|(pool, _)| pool).filter(|pool| pool.cap == inputs.cap(&subqueue));
+                let pool = same.map_or_else(|| pools.id_for(&subqueue, inputs), Arc::clone);
+                (pool, inputs.priority(class, &subqueue, front))
+            });
+            if before != after.as_ref() || subqueue.size.is_some() {
+                before.map(|(_, priority)| by_front.remove(&priority.front));
+                by_front.extend(after.as_ref().map(|(_, priority)| (priority.front, subqueue.clone())));
+                queue.move_to(after, &subqueue, pools, inputs);
             }
-            if front.is_none() {
+            if queue.buckets.is_empty() {
                 all.remove(&subqueue);
+            }
+        }
+    }
+
+    /// Moves the subqueues that other foragers match now. O(subqueues).
+    pub(super) fn rematch(&mut self, inputs: PoolInputs<'_>) {
+        for (subqueue, queue) in &mut self.all {
+            if let Some((pool, priority)) = &queue.membership
+                && pool.foragers.is_some()
+                && pool.foragers != inputs.offers.matching(subqueue)
+            {
+                let after = (self.pools.id_for(subqueue, inputs), *priority);
+                queue.move_to(Some(after), subqueue, &mut self.pools, inputs);
             }
         }
     }
@@ -136,26 +151,43 @@ impl Subqueues {
         self.changed.extend(subqueues);
     }
 
-    pub(super) fn of_tool(&self, tool: ToolNo) -> impl Iterator<Item = &SubqueueId> {
-        self.all
-            .range(SubqueueId::first_of(tool)..)
-            .map(|(subqueue, _)| subqueue)
-            .take_while(move |subqueue| subqueue.tool == tool)
+    /// The subqueues with their first instances, ordered by those instances.
+    pub(super) fn by_front(&self) -> impl Iterator<Item = (&QueueItem, &SubqueueId)> {
+        self.by_front.iter()
     }
 
-    /// The subqueues whose tool or graph is at a limit, ordered by their first instances.
-    pub(super) fn throttled(&self) -> impl Iterator<Item = (&QueueItem, &SubqueueId)> {
-        self.throttled.iter()
-    }
-
-    /// The unthrottled subqueues with their first instances, ordered by those instances.
-    pub(super) fn unthrottled(&self) -> impl Iterator<Item = (&QueueItem, &SubqueueId)> {
-        self.unthrottled.iter()
+    /// Memory use in bytes, without the buckets. O(pools).
+    pub(super) fn bytes(&self) -> usize {
+        of_map(&self.all) + of_map(&self.by_front) + self.pools.bytes()
     }
 
     /// The buckets of all subqueues.
     pub(super) fn all_buckets(&self) -> impl Iterator<Item = &Bucket> {
         self.all.values().flat_map(|queue| queue.buckets.values())
+    }
+}
+
+impl Subqueue {
+    /// Replaces the membership. A pool that the subqueue stays in is changed in one step, so that it is not rebuilt.
+    fn move_to(
+        &mut self,
+        after: Option<(Arc<PoolId>, Priority)>,
+        id: &SubqueueId,
+        pools: &mut Pools,
+        inputs: PoolInputs<'_>,
+    ) {
+        let mut before = std::mem::replace(&mut self.membership, after);
+        let after = self.membership.as_ref();
+        if let Some((left, priority)) = before.take_if(|(old, _)| after.is_none_or(|(new, _)| new != old)) {
+            pools.change(&left, inputs, |pool| pool.remove(priority));
+        }
+        let Some((joined, priority)) = after else { return };
+        pools.change(joined, inputs, |pool| {
+            if let Some((_, former)) = before {
+                pool.remove(former);
+            }
+            pool.insert(*priority, id.clone(), self.sizes.least().copied());
+        });
     }
 }
 

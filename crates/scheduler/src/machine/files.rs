@@ -2,11 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use antfarm_model::{ContentDigest, Fence, ForagerNo, GraphNo, Namespace, ObjectKey, ProtocolLevel, StoreMarker};
+use antfarm_model::{ContentDigest, Fence, ForagerNo, GraphNo, Namespace, ObjectKey, StoreMarker};
 use antfarm_planted::{Bug, planted};
 
 use super::State;
-use crate::levels::{Capability, Rule};
+use crate::levels::Rule;
 use crate::state::{AttemptId, Backups, FileSupport, Files, StoredBundle};
 
 impl State {
@@ -104,14 +104,8 @@ impl State {
 
     /// Whether a forager can provide the files of nodes that need this support.
     pub(crate) fn supports_files(&self, forager: ForagerNo, needed: FileSupport) -> bool {
-        let is_current = || Capability::Files.is_offered_at(self.protocol_level(forager).unwrap_or(ProtocolLevel::V1));
-        match needed {
-            FileSupport::None => true,
-            FileSupport::Bundle => is_current(),
-            FileSupport::Store => {
-                is_current() && self.store_marker().is_some() && self.forager_store(forager) == self.store_marker()
-            }
-        }
+        needed == FileSupport::None
+            || self.forager_record(forager).is_some_and(|record| needed <= record.file_support(self.store_marker()))
     }
 
     pub(crate) fn check_files(&self) {

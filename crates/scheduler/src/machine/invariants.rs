@@ -7,7 +7,7 @@ use antfarm_model::{Dependency, EffectClass, ForagerNo, NodeNo, ToolNo};
 
 use super::State;
 use crate::collections::Garbage;
-use crate::index::{Index, Shares, Timers};
+use crate::index::{Index, PoolInputs, Shares, Timers};
 use crate::state::{
     AttemptId, Core, Counts, GraphPhase, GraphRecord, Instance, InstanceId, InstanceState, ResultIndex, Stage,
 };
@@ -67,7 +67,7 @@ impl State {
     }
 
     fn indexes_are_derived(&self) {
-        let derived = Index::rebuild(&self.core);
+        let mut derived = Index::rebuild(&self.core);
         let Index {
             tools,
             holders,
@@ -80,6 +80,7 @@ impl State {
             timers,
             waits,
             free,
+            offers,
             allocations,
             auto_prefetching,
             throttle,
@@ -96,7 +97,14 @@ impl State {
         assert_eq!(*finished, derived.finished, "the index of finished graphs is derived");
         let mut ready = ready.clone();
         ready.advance(usize::MAX, &mut Garbage::default());
-        ready.reorder(throttle);
+        assert_eq!(*offers, derived.offers, "the properties of foragers are derived");
+        // Snapshots do not store the turns of the fair order, so the rebuilt queues take the live ranks.
+        let inputs = PoolInputs { core: &self.core, offers, free, throttle, shares: shares.as_ref() };
+        ready.reorder(inputs);
+        if shares.is_some() {
+            derived.ready.touch_all();
+            derived.ready.reorder(inputs);
+        }
         assert_eq!(ready, derived.ready, "the ready queues are derived");
         assert_eq!(*waits, derived.waits, "what waits for the leader or an answer is derived");
         assert_eq!(*throttle, derived.throttle, "what is at a limit is derived");

@@ -1,6 +1,6 @@
 //! Queries about the use of tool limits.
 
-use antfarm_model::{Elapsed, GraphNo, NodeNo};
+use antfarm_model::{Elapsed, GraphNo, NodeNo, ToolNo};
 
 use super::State;
 use crate::state::{GraphRecord, ToolUsage};
@@ -16,13 +16,16 @@ impl State {
         self.index.throttle.next_after(now)
     }
 
+    pub(crate) fn has_rate(&self, tool: ToolNo) -> bool {
+        self.core.limiter(tool).is_some_and(|limiter| limiter.limits.rate.is_some())
+    }
+
     /// Whether attempts of a node must start as soon as they reach a forager, and so are never prefetched. This holds
     /// for irrevocable and rate-limited tools, and for nodes with a request.
     pub fn needs_slot(&self, graph: GraphNo, node: NodeNo) -> bool {
-        let has_rate = |tool| self.core.limiter(tool).is_some_and(|limiter| limiter.limits.rate.is_some());
         let shape = self.graph(graph).map(GraphRecord::shape);
         shape.is_some_and(|shape| {
-            shape.is_irrevocable(node) || has_rate(shape.tool(node).tool) || shape.request(node).is_some()
+            shape.is_irrevocable(node) || self.has_rate(shape.tool(node).tool) || shape.request(node).is_some()
         })
     }
 }

@@ -60,7 +60,7 @@ impl State {
     /// What more foragers could start now. O(ready buckets).
     #[doc(hidden)]
     pub fn demand(&self) -> Demand {
-        self.index.ready.demand()
+        self.index.ready.demand(&self.index.throttle)
     }
 
     /// Whether a forager has the capacity for a request when it runs nothing else.

@@ -10,10 +10,11 @@ use antfarm_model::{
 };
 use serde::{Deserialize, Serialize};
 
-use super::ForagerCapacity;
 use super::ids::{AttemptId, InstanceId};
 use super::instance::AttemptTimes;
 use super::quarantine::Penalties;
+use super::{FileSupport, ForagerCapacity};
+use crate::levels::Capability;
 
 /// The number of cost classes.
 pub(crate) const CLASSES: usize = CostClass::ALL.len();
@@ -139,6 +140,17 @@ impl From<Forager> for ForagerRecord {
 }
 
 impl ForagerRecord {
+    /// The most that the forager supports in a cluster with this store.
+    pub(crate) fn file_support(&self, store: Option<StoreMarker>) -> FileSupport {
+        if !Capability::Files.is_offered_at(self.protocol.unwrap_or(ProtocolLevel::V1)) {
+            FileSupport::None
+        } else if store.is_some() && self.files.as_ref().and_then(|files| files.marker) == store {
+            FileSupport::Store
+        } else {
+            FileSupport::Bundle
+        }
+    }
+
     pub(crate) fn is_uploading(&self, id: &AttemptId) -> bool {
         self.files.as_ref().is_some_and(|files| files.uploading.contains(id))
     }

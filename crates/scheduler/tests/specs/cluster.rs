@@ -8,7 +8,7 @@ use antfarm_model::{
 use antfarm_scheduler::{
     AttemptId, AttemptOutcome, Attempts, Budget, Command, Contact, Decision, Entry, FailureKind, GraphSource, InFlight,
     Instance, InstanceId, Liveness, Now, Policy, Position, Refusal, Registration, RejectReason, Reply, State, Verdict,
-    decide, explain,
+    assign_exhaustively, decide, explain,
 };
 
 pub(crate) fn name(text: &str) -> Name {
@@ -148,9 +148,13 @@ impl Cluster {
         self.apply_one(submission(text))
     }
 
-    /// The leader's current decisions, without applying them.
+    /// The leader's current decisions, without applying them. They must not depend on the index of pools.
     pub(crate) fn decisions(&self, in_flight: &InFlight) -> Vec<Command> {
-        decide(&self.state, in_flight, self.now, &self.liveness, &self.policy, Budget::default())
+        let commands = decide(&self.state, in_flight, self.now, &self.liveness, &self.policy, Budget::default());
+        let (other, assignments) =
+            commands.split_at(commands.partition_point(|it| !matches!(it, Command::Assign { .. })));
+        assert_eq!(assignments, assign_exhaustively(&self.state, in_flight, self.now, &self.liveness, other));
+        commands
     }
 
     /// Applies the leader's decisions until there are none. Returns each command as text, in order.

@@ -43,6 +43,7 @@ mod memory;
 mod not_before;
 mod outages;
 mod placement;
+mod pools;
 mod prefetch;
 mod programs;
 mod quarantine;

@@ -32,7 +32,7 @@ fn tool_requesting(tool: &str, resources: &str) -> Command {
 }
 
 impl Cluster {
-    fn offer(&mut self, forager: ForagerNo, capacity: &str) {
+    pub(crate) fn offer(&mut self, forager: ForagerNo, capacity: &str) {
         let (incarnation, resources) = (self.incarnation(forager), capacity.parse().expect("valid amounts"));
         let capacity = Some(ForagerCapacity { resources, enforcement: Enforcement::Watch }.into());
         let level = Command::Lease(LeaseCommand::set_protocol_level(forager, incarnation, ProtocolLevel::V3));

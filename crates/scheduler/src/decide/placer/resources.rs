@@ -137,7 +137,7 @@ impl Placer<'_> {
     }
 
     /// The spare resources of the first forager that may have room for a request of this size.
-    fn room_for(&self, class: CostClass, subqueue: &SubqueueId, size: &Size) -> Option<Size> {
+    pub(in crate::decide) fn room_for(&self, class: CostClass, subqueue: &SubqueueId, size: &Size) -> Option<Size> {
         let room = Cell::new(None);
         let fits = |spare: &Resources| {
             room.set(subqueue.size.as_ref().and_then(|of| of.largest_within(spare)));

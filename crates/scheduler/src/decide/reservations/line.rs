@@ -10,7 +10,7 @@ use std::collections::BinaryHeap;
 use antfarm_model::{CostClass, GraphNo, NodeNo, WallTime};
 
 use super::{Host, Planner, Waiting};
-use crate::index::{QueueItem, Rank, Size, SubqueueId, size_of_request};
+use crate::index::{PoolId, QueueItem, Rank, Size, SubqueueId, size_of_request};
 use crate::state::Reservation;
 
 /// The number of foragers that an instance claims in a cluster of up to [`MAX_GROUPS`] such groups.
@@ -35,8 +35,9 @@ impl<'a> Planner<'a> {
         for waiting in named.filter_map(|one| self.waiting(one.instance)).filter(|it| it.class == class) {
             claim(&waiting);
         }
-        let mut lines: Vec<_> = (self.state.index.ready.all_subqueues(class))
-            .filter(|(front, subqueue)| subqueue.size.is_some() && !self.waits_for_limit(subqueue, front.instance))
+        let mut lines: Vec<_> = (self.state.index.ready.pools(class).sized())
+            .flat_map(|pool| self.within_capacity(class, pool))
+            .filter(|(front, subqueue)| !self.waits_for_limit(subqueue, front.instance))
             .map(|(_, subqueue)| self.line(class, subqueue, &unclaimed).take(MAX_EXAMINED))
             .collect();
         let mut heads: BinaryHeap<_> =
@@ -57,6 +58,24 @@ impl<'a> Planner<'a> {
         }
     }
 
+    /// The subqueues of a pool, with their first instances, in which a request may fit on an empty forager.
+    fn within_capacity(&self, class: CostClass, id: &PoolId) -> impl Iterator<Item = (QueueItem, &SubqueueId)> {
+        let pool = self.state.index.ready.pools(class).pool(id);
+        let mut next = pool.first();
+        std::iter::from_fn(move || {
+            let (any, _) = pool.member(next?);
+            let found = pool.first_fitting(next?, &|size| self.may_hold(&self.foragers, class, any, size))?;
+            let (member, after) = pool.member(found);
+            next = after;
+            Some((found.front, member))
+        })
+    }
+
+    fn may_hold(&self, hosts: &[Host<'_>], class: CostClass, subqueue: &SubqueueId, size: &Size) -> bool {
+        let holds = |host: &Host<'_>| subqueue.size.as_ref().is_some_and(|of| of.may_fit(size, host.capacity));
+        hosts.iter().any(|host| holds(host) && self.serves(host, class, subqueue))
+    }
+
     fn fits_anywhere(&self, waiting: &Waiting) -> bool {
         let fits = |host: &Host<'_>| waiting.request.fits(&self.state.spare_for(host.record.no, waiting.id));
         self.foragers.iter().any(|host| fits(host) && self.could_run(host, waiting))
@@ -70,10 +89,7 @@ impl<'a> Planner<'a> {
         unclaimed: &'b RefCell<Vec<Host<'a>>>,
     ) -> Line<'b> {
         let ready = &self.state.index.ready;
-        let fits = move |size: &Size| {
-            let holds = |host: &Host<'_>| subqueue.size.as_ref().is_some_and(|of| of.may_fit(size, host.capacity));
-            unclaimed.borrow().iter().any(|host| holds(host) && self.serves(host, class, subqueue))
-        };
+        let fits = move |size: &Size| self.may_hold(&unclaimed.borrow(), class, subqueue, size);
         let instances = move |rank: Option<Rank>| {
             let mut from = (WallTime(0), GraphNo(0), NodeNo(0));
             let nodes = std::iter::from_fn(move || {

@@ -6,6 +6,7 @@ use antfarm_model::{CostClass, GraphNo, NodeNo, Resource, Resources, WallTime};
 
 use super::{Bucket, NEVER, ReadyQueues};
 use crate::index::size::{Size, SizeMap, size_of_request};
+use crate::index::throttle::Throttle;
 use crate::index::{QueuePosition, SubqueueId};
 use crate::state::Instances;
 
@@ -85,10 +86,11 @@ impl ReadyQueues {
     }
 
     /// O(buckets).
-    pub(crate) fn demand(&self) -> Demand {
+    pub(crate) fn demand(&self, throttle: &Throttle) -> Demand {
         let mut demand = Demand::default();
         for (class, subqueues) in CostClass::ALL.into_iter().zip(&self.classes) {
-            for (_, subqueue) in self.subqueues(class) {
+            for (_, subqueue) in self.subqueues(class).filter(|(_, it)| it.size.is_some() && !throttle.is_throttled(it))
+            {
                 let (Some(size), Some(buckets)) = (&subqueue.size, subqueues.buckets(subqueue)) else { continue };
                 let named = size.names().iter().cloned().map(Resource::Named);
                 let resources = [Resource::Cpus, Resource::Memory, Resource::Gpus].into_iter().chain(named);

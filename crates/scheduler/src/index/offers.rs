@@ -1,0 +1,101 @@
+//! Finds the foragers that match a subqueue's pin, labels, files and named resources, without visiting the others.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use antfarm_model::{ForagerNo, Labels, Name, StoreMarker};
+
+use super::forager_set::{ForagerSet, leave};
+use super::subqueues::SubqueueId;
+use crate::collections::of_map;
+use crate::state::{Core, FileSupport, ForagerCapacity, ForagerRecord};
+
+/// An inverted index of the foragers' properties. It ignores their state and load, and so rarely changes.
+#[derive(Debug, Default, PartialEq)]
+pub(crate) struct Offers {
+    foragers: BTreeMap<Property, ForagerSet>,
+    entered: BTreeMap<ForagerNo, Offer>,
+    /// The cluster's store, on which each forager's file support depends.
+    store: Option<StoreMarker>,
+    /// The foragers that the current entry may have changed or removed.
+    touched: Vec<ForagerNo>,
+}
+
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Property {
+    Name(Name),
+    Label(Name, String),
+    Files(FileSupport),
+    Resource(Name),
+}
+
+#[derive(Debug, PartialEq)]
+struct Offer {
+    name: Name,
+    labels: Option<Arc<Labels>>,
+    files: FileSupport,
+    capacity: Option<Arc<ForagerCapacity>>,
+}
+
+impl Offers {
+    /// Notes that a forager was registered or removed, or that its labels, protocol, store or capacity may have changed.
+    pub(crate) fn touch(&mut self, forager: ForagerNo) {
+        self.touched.push(forager);
+    }
+
+    /// Indexes the touched foragers. Returns whether any of their properties changed.
+    pub(super) fn refresh(&mut self, core: &Core) -> bool {
+        if std::mem::replace(&mut self.store, core.files.marker) != self.store {
+            self.touched.extend(core.foragers.keys());
+        }
+        let mut has_changed = false;
+        while let Some(no) = self.touched.pop() {
+            let offer = core.foragers.get(&no).map(|record| Offer::of(record, self.store));
+            let [before, after] = [&self.entered.remove(&no), &offer]
+                .map(|offer| offer.iter().flat_map(Offer::properties).collect::<BTreeSet<_>>());
+            has_changed |= before != after;
+            before.difference(&after).for_each(|property| leave(&mut self.foragers, property, no));
+            for property in after {
+                self.foragers.entry(property).or_default().insert(no);
+            }
+            self.entered.extend(offer.map(|offer| (no, offer)));
+        }
+        has_changed
+    }
+
+    /// The foragers that match a subqueue, with or without its tool; `None` if it needs only that tool.
+    pub(super) fn matching(&self, subqueue: &SubqueueId) -> Option<ForagerSet> {
+        let resources = subqueue.size.iter().flat_map(|size| size.names().iter().cloned());
+        let mut sets = (subqueue.pin.iter().cloned().map(Property::Name))
+            .chain(labels(subqueue.requires.as_deref()))
+            .chain(resources.map(Property::Resource))
+            .chain((subqueue.files != FileSupport::None).then_some(Property::Files(subqueue.files)))
+            .map(|property| self.foragers.get(&property));
+        let first = sets.next()?.cloned();
+        Some(first.and_then(|first| sets.try_fold(first, |all, set| Some(all.intersect(set?)))).unwrap_or_default())
+    }
+
+    /// Memory use in bytes.
+    pub(super) fn bytes(&self) -> usize {
+        of_map(&self.foragers) + of_map(&self.entered) + self.foragers.values().map(ForagerSet::bytes).sum::<usize>()
+    }
+}
+
+impl Offer {
+    fn of(record: &ForagerRecord, store: Option<StoreMarker>) -> Self {
+        let (labels, capacity) = (record.labels.clone(), record.capacity.clone());
+        Self { name: record.name.clone(), labels, files: record.file_support(store), capacity }
+    }
+
+    fn properties(&self) -> impl Iterator<Item = Property> {
+        let files = [FileSupport::Bundle, FileSupport::Store].into_iter().filter(|needed| *needed <= self.files);
+        let resources = self.capacity.iter().flat_map(|capacity| capacity.resources.named.keys().cloned());
+        (labels(self.labels.as_deref()).chain(files.map(Property::Files)))
+            .chain(resources.map(Property::Resource))
+            .chain([Property::Name(self.name.clone())])
+    }
+}
+
+fn labels(labels: Option<&Labels>) -> impl Iterator<Item = Property> {
+    labels.into_iter().flatten().map(|(name, value)| Property::Label(name.clone(), value.clone()))
+}

@@ -1,0 +1,161 @@
+//! Decisions skip the work that cannot be placed, and find it again when foragers, labels or limits change.
+//!
+//! The fixture compares each decision with one that visits every subqueue, and each index with a rebuilt one.
+
+use antfarm_model::{CostClass, FeatureLevel, ForagerNo, GraphNo, Order, Placement, Span, ToolLimits};
+use antfarm_scheduler::{AttemptOutcome, Budget, Command, InFlight, LeaseCommand, Registration, decide};
+use proptest::prelude::*;
+
+use crate::cluster::{Cluster, name, submission};
+use crate::policies::{TOOLS, concurrency, per_second};
+
+const ORDERS: [Order; 2] = [Order::Deadline, Order::Fair];
+const FORAGERS: [&str; 3] = ["x", "y", "z"];
+const LABELS: [(&str, &str); 2] = [("gpu", "a"), ("zone", "b")];
+const CAPACITIES: [&str; 3] = ["cpus=2,memory=4GiB", "cpus=4,memory=1GiB,seats=1", "cpus=4,memory=8GiB,seats=2"];
+const NEEDS: [&str; 12] = [
+    "",
+    "",
+    "deadline: 1d",
+    "requires: {gpu: a}",
+    "requires: {zone: b}",
+    "requires: {gpu: a, zone: b}",
+    "pin: y",
+    "pin: z, requires: {gpu: a}",
+    "resources: {cpus: 2, memory: 1GiB}",
+    "resources: {cpus: 2, memory: 3GiB}",
+    "resources: {cpus: 3, memory: 6GiB}",
+    "resources: {seats: 1}",
+];
+
+fn cluster(order: Order) -> Cluster {
+    let mut cluster = Cluster::with_policies(order, Placement::RegistryOrder);
+    cluster.apply(vec![Command::RaiseFeatureLevel { level: FeatureLevel::V3 }]);
+    cluster
+}
+
+/// A random number, from which several choices are made.
+struct Choices(usize);
+
+impl Choices {
+    fn of<T: Copy>(&mut self, all: &[T]) -> T {
+        let chosen = all[self.0 % all.len()];
+        self.0 /= all.len();
+        chosen
+    }
+}
+
+fn register(cluster: &mut Cluster, forager: &str, tools: &[&str], prefetch: u32) -> ForagerNo {
+    let former = cluster.state.forager_named(forager).map(|record| record.incarnation);
+    let registration = Registration { former, prefetch, ..Cluster::registration(forager, 2, tools) };
+    cluster.register(registration).expect("it has the journal")
+}
+
+fn change_forager(cluster: &mut Cluster, choose: &mut Choices) {
+    let (named, tools) = (choose.of(&FORAGERS), &TOOLS[..choose.of(&[1, 2, 3, 3])]);
+    let known = cluster.state.forager_named(named).filter(|it| !it.lost).map(|it| (it.no, it.incarnation));
+    let Some((forager, incarnation)) = known.filter(|_| choose.of(&[true, true, true, true, false])) else {
+        register(cluster, named, tools, choose.of(&[0, 3]));
+        return;
+    };
+    match choose.of(&[0, 0, 0, 1, 1, 1, 2, 3]) {
+        0 => cluster.label(forager, choose.of(&[&LABELS[..], &LABELS[..1], &LABELS[1..], &[]])),
+        1 => cluster.offer(forager, choose.of(&CAPACITIES)),
+        2 => {
+            let tools = vec![name(TOOLS[0])];
+            cluster.apply(vec![Command::Lease(LeaseCommand::SetPrefetch { forager, incarnation, depth: 2, tools })]);
+        }
+        _ => drop(cluster.apply(vec![Command::Lose { forager, incarnation }, Command::RemoveForager { forager }])),
+    }
+}
+
+/// Ends up to `most` attempts, and applies the decision that follows in the same entry.
+fn finish(cluster: &mut Cluster, skip: usize, most: usize) {
+    let open = cluster.state.foragers().flat_map(|forager| forager.attempts().map(|(id, _)| (forager.no, *id)));
+    let outcome = || AttemptOutcome::Succeeded { result: "1".into() };
+    let ends = open.map(|(forager, id)| Command::End { forager, attempts: id.into(), outcome: outcome() });
+    let (mut commands, mut in_flight) = (ends.skip(skip).take(most).collect::<Vec<_>>(), InFlight::default());
+    in_flight.add(0, &cluster.state, &commands);
+    cluster.heartbeat_all();
+    commands.extend(cluster.decisions(&in_flight));
+    cluster.apply(commands);
+}
+
+fn perform(cluster: &mut Cluster, kind: u8, choose: &mut Choices) {
+    let graphs = cluster.state.graph_count();
+    let graph = GraphNo((choose.0 % (graphs + 1)) as u64);
+    match kind {
+        0..=5 => {
+            let [a, b] =
+                [(); 2].map(|()| format!("tool: {}, {}", TOOLS[choose.of(&[0, 0, 0, 1, 2])], choose.of(&NEEDS)));
+            let cap = choose.of(&["", "max_parallel: 1", "max_parallel: 3"]);
+            let text = format!("{{id: g{graphs}, nodes: {{a: {{array: {{count: 3}}, {a}}}, b: {{{b}}}}}, {cap}}}");
+            cluster.submit(&text).expect("it is valid");
+        }
+        6..=11 => change_forager(cluster, choose),
+        12 => cluster.limit(choose.of(&TOOLS), choose.of(&[ToolLimits::default(), concurrency(2), per_second(3, 1)])),
+        13 => drop(cluster.apply_one(Command::PauseGraph { graph })),
+        14 => drop(cluster.apply_one(Command::ResumeGraph { graph })),
+        15 => drop(cluster.apply_one(Command::CancelGraph { graph })),
+        16 => cluster.set_policies(choose.of(&ORDERS), choose.of(&[Placement::Spread, Placement::LeastLoaded])),
+        17 => cluster.fail_over(),
+        18 => cluster.now.elapsed = cluster.now.elapsed.plus(Span(700)),
+        _ => finish(cluster, choose.of(&[0, 1, 3]), choose.of(&[0, 1, 2, 9])),
+    }
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig { cases: 48, max_shrink_iters: 200, ..ProptestConfig::default() })]
+
+    #[test]
+    fn changing_foragers_labels_and_limits_strands_no_work(
+        order in prop::sample::select(&ORDERS[..]),
+        steps in prop::collection::vec((0..28_u8, any::<usize>()), 20..120),
+    ) {
+        let mut cluster = cluster(order);
+        for (kind, choices) in steps {
+            perform(&mut cluster, kind, &mut Choices(choices));
+        }
+        for tool in TOOLS {
+            cluster.limit(tool, ToolLimits::default());
+        }
+        finish(&mut cluster, 0, usize::MAX);
+        for forager in FORAGERS {
+            let forager = register(&mut cluster, forager, &TOOLS, 2);
+            cluster.label(forager, &LABELS);
+            cluster.offer(forager, CAPACITIES[2]);
+        }
+        finish(&mut cluster, 0, usize::MAX);
+        while cluster.state.open_count() > 0 {
+            finish(&mut cluster, 0, usize::MAX);
+        }
+        // An undecided instance keeps its share of `max_parallel`.
+        for id in cluster.state.ready_fronts(CostClass::Cpu) {
+            let graph = cluster.state.graph(id.graph).expect("it has ready work");
+            prop_assert!(graph.shape().max_parallel().is_some() && graph.undecided().next().is_some(), "{id}");
+        }
+    }
+}
+
+/// The allocations of a decision beside `graphs` graphs with this node. Each subqueue that joins the merge adds one.
+fn allocations_beside(order: Order, node: &str, graphs: u32) -> u64 {
+    let mut cluster = cluster(order);
+    let x = cluster.worker("x", 4, 2);
+    cluster.offer(x, CAPACITIES[0]);
+    cluster.limit("call", concurrency(1));
+    let graph = |id| submission(&format!("{{id: g{id}, max_parallel: 2, nodes: {{a: {{{node}}}}}}}"));
+    cluster.apply((0..graphs).map(graph).collect());
+    let Cluster { state, now, liveness, policy, .. } = &cluster;
+    let budget = Budget { sweep: false, ..Budget::default() };
+    allocation_counter::measure(|| drop(decide(state, &InFlight::default(), *now, liveness, policy, budget)))
+        .count_total
+}
+
+#[test]
+fn a_decision_does_not_merge_the_subqueues_that_it_cannot_serve() {
+    for order in ORDERS {
+        for node in ["tool: work", "tool: call", "tool: pay", "tool: work, resources: {memory: 3GiB}"] {
+            assert_eq!(allocations_beside(order, node, 20), allocations_beside(order, node, 200), "{order:?}, {node}");
+        }
+    }
+}

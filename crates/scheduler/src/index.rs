@@ -21,6 +21,7 @@ mod unproven;
 mod waits;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use antfarm_model::{ForagerNo, GraphNo, LogIndex, Name, Order, ToolNo};
 
@@ -51,6 +52,8 @@ pub(crate) struct Index {
     /// How many foragers have each tool.
     pub(crate) holders: BTreeMap<ToolNo, u32>,
     pub(crate) foragers: BTreeMap<Name, ForagerNo>,
+    /// Shared with the readers of graphs, which name foragers without the state lock.
+    pub(crate) forager_names: Arc<BTreeMap<ForagerNo, Name>>,
     pub(crate) graphs: BTreeMap<Name, GraphNo>,
     pub(crate) schedules: ScheduleIndex,
     pub(crate) open_attempts: OpenAttempts,
@@ -85,6 +88,7 @@ impl Index {
                 *index.holders.entry(*tool).or_default() += 1;
             }
             index.foragers.insert(forager.name.clone(), forager.no);
+            Arc::make_mut(&mut index.forager_names).insert(forager.no, forager.name.clone());
             for (class, open) in forager.open.iter().enumerate() {
                 for id in open.keys() {
                     index.open_attempts.open(id.instance.graph, class, forager.no, 1);
@@ -213,8 +217,11 @@ impl Index {
     /// Memory use in bytes. O(graphs).
     pub(crate) fn bytes(&self) -> usize {
         let graphs = of_map(&self.graphs) + of_set(&self.finished) + self.schedules.bytes();
-        let foragers =
-            of_map(&self.foragers) + of_map(&self.changed.of) + of_set(&self.changed.order) + self.free.bytes();
+        let foragers = of_map(&self.foragers)
+            + of_map(&self.forager_names)
+            + of_map(&self.changed.of)
+            + of_set(&self.changed.order)
+            + self.free.bytes();
         let limits = of_map(&self.throttle.usage)
             + self.throttle.unproven.bytes()
             + self.shares.as_ref().map_or(0, Shares::bytes);

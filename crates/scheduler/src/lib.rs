@@ -70,7 +70,7 @@ pub use index::Demand;
 #[doc(hidden)]
 pub use levels::{Capability, Rule};
 #[doc(hidden)]
-pub use machine::Subjects;
+pub use machine::{Pending, Subjects};
 #[doc(hidden)]
 pub use state::{
     ApprovalAnswer, ArchiveRoot, BackupRecord, Backups, Child, ConditionState, DrillHistory, DrillResult, DrillRun,

@@ -8,6 +8,7 @@ mod files;
 mod foragers;
 mod invariants;
 mod limits;
+mod pending;
 mod render;
 mod requests;
 mod resources;
@@ -17,8 +18,9 @@ mod settings;
 mod subjects;
 mod tombstones;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Debug;
+use std::ops::Bound;
 use std::sync::{Arc, LazyLock};
 
 use antfarm_model::{
@@ -27,12 +29,13 @@ use antfarm_model::{
 };
 
 use crate::collections::Garbage;
-use crate::index::{Index, Wait};
+use crate::index::Index;
 use crate::levels::Rule;
 use crate::state::{
-    AttemptId, Backlog, Core, Forager, ForagerRecord, GENERATION_SHIFT, GraphRecord, Instance, InstanceId, Instances,
-    Position, ToolRecord,
+    AttemptId, Backlog, Core, Forager, ForagerRecord, GENERATION_SHIFT, GraphRecord, Instance, InstanceId, Position,
+    ToolRecord,
 };
+pub use pending::Pending;
 pub use subjects::Subjects;
 
 /// The state machine. [`State::apply`] is the only thing that changes it.
@@ -139,6 +142,12 @@ impl State {
         self.core.graphs.get(&graph).map(Arc::as_ref)
     }
 
+    /// A handle to the current version of a graph. While it exists, the next change copies the graph's chunk pointers.
+    #[doc(hidden)]
+    pub fn shared_graph(&self, graph: GraphNo) -> Option<Arc<GraphRecord>> {
+        self.core.graphs.get(&graph).cloned()
+    }
+
     /// Looks up a graph by id.
     pub fn graph_named(&self, id: &str) -> Option<&GraphRecord> {
         self.index.graphs.get(id).and_then(|graph| self.graph(*graph))
@@ -174,6 +183,12 @@ impl State {
         self.index.foragers.get(name).and_then(|forager| self.forager(*forager))
     }
 
+    /// The names of all foragers. O(1).
+    #[doc(hidden)]
+    pub fn forager_names(&self) -> Arc<BTreeMap<ForagerNo, Name>> {
+        Arc::clone(&self.index.forager_names)
+    }
+
     /// All foragers in registry order.
     pub fn foragers(&self) -> impl Iterator<Item = &Forager> {
         self.core.foragers.values().map(|record| &record.forager)
@@ -205,7 +220,14 @@ impl State {
     /// All manifests, by name. The shell tool's default manifest is included while a forager offers that tool or a
     /// graph uses it.
     pub fn manifests(&self) -> impl Iterator<Item = &Manifest> {
-        self.index.tools.keys().filter_map(|name| self.manifest(name.as_str()))
+        self.manifests_after("")
+    }
+
+    /// Like [`State::manifests`], from the first name after `name` on.
+    #[doc(hidden)]
+    pub fn manifests_after(&self, name: &str) -> impl Iterator<Item = &Manifest> + use<'_> {
+        let later = self.index.tools.range::<str, _>((Bound::Excluded(name), Bound::Unbounded));
+        later.filter_map(|(name, _)| self.manifest(name.as_str()))
     }
 
     /// The disconnect grace of a tool.
@@ -246,12 +268,6 @@ impl State {
     pub fn open_attempts(&self, graph: GraphNo) -> impl Iterator<Item = (&AttemptId, ForagerNo)> {
         let holders = self.index.open_attempts.holders(graph).filter_map(|forager| self.forager(forager));
         holders.flat_map(move |forager| forager.attempts_of(graph).map(|id| (id, forager.no)))
-    }
-
-    /// The instances that wait for an answer, in the graphs from this number on.
-    #[doc(hidden)]
-    pub fn pending_approvals(&self, from: GraphNo) -> impl Iterator<Item = Instances> {
-        self.index.waits.graphs(Wait::Answer, from).flat_map(|graph| self.index.waits.of(Wait::Answer, graph))
     }
 
     /// Takes the values that the last entry discarded, including [removed graphs](State::take_removed), so that the

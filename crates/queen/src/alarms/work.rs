@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use antfarm_model::{CostClass, GraphNo, LogIndex};
-use antfarm_scheduler::{Explanation, ForagerState, InstanceId, InstanceState, Obstacle, Reason, State, explain};
+use antfarm_model::{CostClass, LogIndex};
+use antfarm_scheduler::{Explanation, ForagerState, InstanceId, Obstacle, Pending, Reason, State, explain};
 
 use super::backup::Overdue;
 use crate::metrics::ready_age::ReadyAge;
@@ -89,8 +89,6 @@ fn waits_for_turn(reason: &Reason, is_assigning: bool) -> bool {
 }
 
 fn undecided(state: &State) -> Option<(u64, String)> {
-    let graphs = state.graphs_from(GraphNo(0)).filter(|graph| graph.finished_at.is_none());
-    let mut counts = graphs.map(|graph| (graph, u64::from(graph.counts().of(InstanceState::NeedsDecision))));
-    let (first, count) = counts.find(|(_, count)| *count > 0)?;
-    Some((count + counts.map(|(_, count)| count).sum::<u64>(), first.shape().graph().id.to_string()))
+    let first = state.graph(state.pending(Pending::Decision, None, None).next()?.graph)?;
+    Some((state.pending_count(Pending::Decision, None), first.shape().graph().id.to_string()))
 }

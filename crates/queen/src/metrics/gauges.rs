@@ -4,7 +4,7 @@ use antfarm_api::AlarmName;
 use antfarm_api::views::Redundancy;
 use antfarm_model::{CostClass, GraphNo};
 use antfarm_replication::ReplicaStatus;
-use antfarm_scheduler::{ForagerState, InstanceState, RestorePause, State};
+use antfarm_scheduler::{ForagerState, InstanceState, Pending, RestorePause, State};
 use antfarm_storage::LogEngine;
 use antfarm_tls::Expiry;
 
@@ -77,10 +77,10 @@ fn restore(page: &mut Page, state: &State) {
     page.gauge("antfarm_restore_undecided_instances", help, undecided);
 }
 
-/// Adds the gauges for the scheduler's work. Takes time linear in the number of foragers and pending approvals.
+/// Adds the gauges for the scheduler's work. Takes time linear in the number of foragers.
 fn work(page: &mut Page, state: &State) {
     page.gauge("antfarm_graphs", "Stored graphs, including finished ones.", state.graph_count());
-    let approvals: u64 = state.pending_approvals(GraphNo(0)).map(|instances| u64::from(instances.len)).sum();
+    let approvals = state.pending_count(Pending::Approval, None);
     page.gauge("antfarm_pending_approvals", "Approvals that wait for an answer.", approvals);
     let requests = state.request_counts();
     let requests = [("position", requests.positioned), ("caller", requests.keyed)];

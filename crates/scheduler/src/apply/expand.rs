@@ -8,6 +8,7 @@ use super::resolve::Metered;
 use super::work::cost;
 use crate::collections::{CHUNK, Chunked};
 use crate::command::Event;
+use crate::index::Wait;
 use crate::state::{Change, ConditionState, Instance, InstanceId, InstanceState, Instances, Shape, Stage, Task};
 
 impl Step<'_> {
@@ -91,7 +92,9 @@ impl Step<'_> {
         let state = record.state();
         self.emit(Event::Graph { graph, state, finished: false });
         if each.state == InstanceState::NeedsDecision {
-            self.recount_unproven(&Instances { graph, node, start: 0, len: count });
+            let all = Instances { graph, node, start: 0, len: count };
+            self.state.index.waits.add(Wait::Decision, &all);
+            self.recount_unproven(&all);
         }
     }
 
@@ -103,6 +106,7 @@ impl Step<'_> {
         record.restored_mut().listed_at.insert(id.node, fence);
         let mut only = std::mem::take(record.instance_mut(id).filter(|it| it.state == InstanceState::NeedsDecision)?);
         only.history_mut().text = Some(Failure::Restored.text());
+        self.state.index.waits.take(Wait::Decision, &Instances::one(id));
         self.recount_unproven(&Instances::one(id));
         Some(only)
     }

@@ -1,6 +1,7 @@
 //! Removes a long-lost forager from the registry, together with its name and tools.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use antfarm_model::{Elapsed, ForagerNo, Name, Span};
 
@@ -48,6 +49,7 @@ impl Step<'_> {
         self.set_tools(forager, BTreeSet::new());
         self.state.core.foragers.remove(&forager);
         self.state.index.foragers.remove(&name);
+        Arc::make_mut(&mut self.state.index.forager_names).remove(&forager);
         self.state.index.offers.touch(forager);
         self.state.index.free.remove(forager);
         self.state.index.allocations.remove(forager);

@@ -20,6 +20,7 @@ impl Step<'_> {
             }
             GraphPhase::Running => {
                 self.state.index.ready.pause(graph);
+                self.state.index.waits.pause(graph);
                 self.enter(graph, GraphPhase::Paused, GraphState::Paused);
                 Ok(Reply::Done)
             }
@@ -32,6 +33,7 @@ impl Step<'_> {
             GraphPhase::Running => Ok(Reply::Done),
             GraphPhase::Paused => {
                 self.state.index.ready.resume(graph);
+                self.state.index.waits.resume(graph);
                 self.enter(graph, GraphPhase::Running, GraphState::Running);
                 Ok(Reply::Done)
             }

@@ -71,6 +71,7 @@ impl Step<'_> {
             ForagerNo(no.0.checked_add(1).expect("there are fewer foragers than log entries of a year"));
         let name = registration.name.clone();
         self.state.index.foragers.insert(name.clone(), no);
+        Arc::make_mut(&mut self.state.index.forager_names).insert(no, name.clone());
         let record = Forager {
             no,
             name,

@@ -9,7 +9,7 @@ use antfarm_planted::{Bug, noise, planted};
 use super::draft::Drafts;
 use super::work::{Work, cost};
 use crate::command::{Event, Refusal};
-use crate::index::Timer;
+use crate::index::{Timer, Wait};
 use crate::machine::State;
 use crate::state::{
     Attempt, AttemptId, AttemptTimes, Attempts, CancelReason, ClosedAttempt, Ending, Forager, ForagerRecord,
@@ -191,9 +191,13 @@ impl<'a> Step<'a> {
         graph.counts.shift(before, next, instances.len);
         if before == InstanceState::Ready {
             index.ready.take(&graph.shape, instances);
+        } else if before == InstanceState::NeedsDecision {
+            index.waits.take(Wait::Decision, instances);
         }
         if next == InstanceState::Ready {
             index.ready.add(&graph.shape, *instances);
+        } else if next == InstanceState::NeedsDecision {
+            index.waits.add(Wait::Decision, instances);
         }
         let has_gates = graph.shape.has_conditions();
         self.emit(Event::Instances { instances: *instances, from: before, state: next, attempt });

@@ -86,6 +86,14 @@ impl<K: Ord + Clone, V: Clone> SharedMap<K, V> {
         self.blocks.iter().flat_map(|block| block.iter()).map(|(key, value)| (key, value))
     }
 
+    /// The values from the first key that is not `is_before` on, in key order. The seek costs O(log n).
+    pub(crate) fn values_from(&self, is_before: impl Fn(&K) -> bool) -> impl Iterator<Item = &V> {
+        let first = self.blocks.partition_point(|block| block.last().is_some_and(|(key, _)| is_before(key)));
+        (self.blocks[first..].iter())
+            .flat_map(move |block| &block[block.partition_point(|(key, _)| is_before(key))..])
+            .map(|(_, value)| value)
+    }
+
     /// Memory use in bytes, excluding allocations that the entries own.
     pub(crate) fn bytes(&self) -> usize {
         let entries = |block: &Arc<Vec<(K, V)>>| allocated(block.capacity() * size_of::<(K, V)>());

@@ -9,7 +9,7 @@ use antfarm_model::{Args, Dependency, GraphDefinition, GraphNo, Limits, NodeNo, 
 use crate::command::{FlowCommand, GraphSource};
 use crate::index::Wait;
 use crate::machine::State;
-use crate::state::{GraphPhase, GraphRecord, InstanceId, Instances, render_leniently};
+use crate::state::{GraphRecord, InstanceId, Instances, render_leniently};
 
 /// The most commands in one round. With the bounds on nodes and bytes, it keeps the entry's `apply` short.
 const MAX_COMMANDS: usize = 512;
@@ -57,8 +57,7 @@ impl State {
     }
 
     fn waiting_graphs(&self, wait: Wait, from: GraphNo) -> impl Iterator<Item = &Arc<GraphRecord>> {
-        let graphs = self.index.waits.graphs(wait, from).filter_map(|graph| self.core.graphs.get(&graph));
-        graphs.filter(|graph| graph.phase == GraphPhase::Running)
+        self.index.waits.graphs(wait, from).filter_map(|graph| self.core.graphs.get(&graph))
     }
 }
 

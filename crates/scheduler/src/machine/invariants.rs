@@ -72,6 +72,7 @@ impl State {
             tools,
             holders,
             foragers,
+            forager_names,
             graphs,
             schedules,
             open_attempts,
@@ -91,6 +92,7 @@ impl State {
         assert_eq!(*tools, derived.tools, "the index of tools is derived");
         assert_eq!(*holders, derived.holders, "the holders of tools are derived");
         assert_eq!(*foragers, derived.foragers, "the index of foragers is derived");
+        assert_eq!(*forager_names, derived.forager_names, "the names of foragers are derived");
         assert_eq!(*graphs, derived.graphs, "the index of graphs is derived");
         assert_eq!(*schedules, derived.schedules, "the index of schedules is derived");
         assert_eq!(*open_attempts, derived.open_attempts, "who holds attempts of which graph is derived");

@@ -21,6 +21,12 @@ impl State {
         self.core.schedules.records.iter().map(|(_, record)| record.as_ref())
     }
 
+    /// The schedules whose ids sort after `id`.
+    #[doc(hidden)]
+    pub fn schedules_after(&self, id: &str) -> impl Iterator<Item = &ScheduleRecord> {
+        self.core.schedules.records.values_from(move |other| other.as_str() <= id).map(Arc::as_ref)
+    }
+
     /// The number of schedules.
     pub fn schedule_count(&self) -> usize {
         self.core.schedules.records.len()

@@ -87,7 +87,9 @@ pub(crate) async fn show(
 ) -> Result<Indexed<GraphReport>, Problem> {
     let mut snapshot = api.find_graph(&id).await?;
     if let Some(wait) = query.wait.filter(|_| snapshot.graph.finished_at.is_none()) {
-        api.wait_for_end(snapshot.graph.no, wait_time(&wait)?).await;
+        let number = snapshot.graph.no;
+        drop(snapshot); // otherwise `apply` must copy the graph to change it
+        api.wait_for_end(number, wait_time(&wait)?).await;
         snapshot = api.find_graph(&id).await?;
     }
     let (at, run, max_parallel) = (snapshot.at, snapshot.graph.run(), snapshot.graph.shape().max_parallel());

@@ -35,8 +35,7 @@ pub(crate) async fn list(api: Api, Params(page): Params<Page>) -> Result<Json<Sc
     let paused = state_filter(&page, ScheduleFilter::ALL)?.map(|filter| filter == ScheduleFilter::Paused);
     let (shown, has_more) = api.shared.replica.read(|state| {
         let mut records = state
-            .schedules()
-            .skip_while(|record| page.after.as_deref().is_some_and(|after| record.definition().id.as_str() <= after))
+            .schedules_after(page.after.as_deref().unwrap_or_default())
             .filter(|record| paused.is_none_or(|paused| record.is_paused() == paused));
         let shown: Vec<Snapshot> = records.by_ref().take(limit).map(|record| Snapshot::new(state, record)).collect();
         (shown, records.next().is_some())

@@ -28,8 +28,7 @@ pub(crate) async fn list(
         return Err(Problem::bad_request("state is not a valid filter for tools"));
     }
     let (tools, next) = api.shared.replica.read(|state| {
-        let later = |tool: &&Manifest| page.after.as_deref().is_none_or(|after| tool.name.as_str() > after);
-        let mut manifests = state.manifests().filter(later);
+        let mut manifests = state.manifests_after(page.after.as_deref().unwrap_or_default());
         let shown: Vec<&Manifest> = manifests.by_ref().take(limit).collect();
         let next = manifests.next().and(shown.last()).map(|last| last.name.to_string());
         (shown.into_iter().map(|manifest| definition(state, manifest, &headers)).collect(), next)

@@ -109,8 +109,9 @@ impl Shape {
         }
     }
 
-    /// Whether any node has `when`, `if` or `graph`, so that the graph has [gates](crate::state::Gate).
-    pub(crate) fn has_conditions(&self) -> bool {
+    /// Whether any node has `when`, `if` or `graph`, so that the graph has gates.
+    #[doc(hidden)]
+    pub fn has_conditions(&self) -> bool {
         self.root.lookups.has_gates
     }
 

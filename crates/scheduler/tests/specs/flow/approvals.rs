@@ -1,6 +1,6 @@
 //! An approval waits without a slot for one answer, which is its result.
 
-use antfarm_scheduler::{AccessCommand, Command, Refusal, Reply};
+use antfarm_scheduler::{AccessCommand, Command, Pending, Refusal, Reply};
 
 use super::specify;
 use crate::cluster::name;
@@ -15,12 +15,15 @@ const RELEASE: &str = "nodes: {
 fn the_value_is_the_result_and_only_the_first_answer_counts() {
     specify(RELEASE, |p| {
         assert!(p.succeed("build", "0").running().is_empty());
-        assert_eq!(p.cluster.state.pending_approvals(GRAPH).count(), 1);
+        assert_eq!(p.cluster.state.pending_count(Pending::Approval, Some(GRAPH)), 1);
         assert!(p.explain("ok").starts_with("needs_approval: it waits for approval: Ship it"));
         assert_eq!(p.answer("ok", Some("7")), Ok(Reply::Decided { new: true }));
         assert_eq!(p.wait(1).answer("ok", Some("7")), Ok(Reply::Decided { new: false }));
         assert!(matches!(p.answer("ok", None), Err(Refusal::AlreadyAnswered { approved: true, .. })));
-        assert_eq!((p.running(), p.cluster.state.pending_approvals(GRAPH).count()), (vec!["ship 7".to_owned()], 0));
+        assert_eq!(
+            (p.running(), p.cluster.state.pending_count(Pending::Approval, Some(GRAPH))),
+            (vec!["ship 7".to_owned()], 0)
+        );
         assert_eq!(p.answer("ship", None), Err(Refusal::NotAnApproval));
     });
 }

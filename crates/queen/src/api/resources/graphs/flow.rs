@@ -7,7 +7,7 @@ use antfarm_api::views::{
 };
 use antfarm_model::{Name, NodeNo, OnCancel, When};
 use antfarm_scheduler::{
-    ApprovalAnswer, Child, ConditionState, GraphRecord, GraphState, Instance, InstanceState, Instances, Stage, State,
+    ApprovalAnswer, Child, ConditionState, GraphRecord, GraphState, Instance, InstanceState, Pending, Stage, State,
 };
 
 use super::snapshot::{GraphSnapshot, MAX_LISTED, NodeRef, consecutive};
@@ -27,7 +27,7 @@ impl GraphSnapshot {
     pub(super) fn for_flow_counts(state: &State, graph: &GraphRecord) -> Option<Self> {
         let failures = graph.counts().of(InstanceState::Failed) + graph.counts().of(InstanceState::Expired);
         let may_excuse = graph.tolerated() > 0 || (failures > 0 && graph.shape().children().next().is_some());
-        let asks = state.pending_approvals(graph.no).next().is_some_and(|instances| instances.graph == graph.no);
+        let asks = state.pending_count(Pending::Approval, Some(graph.no)) > 0;
         (may_excuse || asks).then(|| Self::of(state, graph.shape().graph().id.as_str()).ok())?
     }
 
@@ -48,9 +48,8 @@ impl GraphSnapshot {
             flow.cleanup_left = count(self.cleanup_left());
         }
         flow.children = count(graph.shape().children());
-        flow.approvals = self.asking.iter().map(|instances| instances.len).sum();
-        let asking = self.asking.iter().flat_map(Instances::iter).take(MAX_LISTED);
-        flow.pending_approvals = asking.filter_map(|id| pending::view(graph, id)).collect();
+        flow.approvals = self.approvals;
+        flow.pending_approvals = self.asking.iter().filter_map(|id| pending::view(graph, *id)).collect();
         if flow.children == 0 && graph.tolerated() == 0 {
             return flow;
         }
@@ -72,7 +71,8 @@ impl GraphSnapshot {
 
     /// The instances with `when: always` that have not ended or were cancelled.
     pub(super) fn cleanup_left(&self) -> impl Iterator<Item = NodeRef> {
-        self.instances_of(self.numbers().filter(|node| self.graph.shape().is_cleanup(*node)))
+        let nodes = self.numbers().take_while(|_| self.graph.shape().has_conditions());
+        self.instances_of(nodes.filter(|node| self.graph.shape().is_cleanup(*node)))
             .filter(|(_, one)| !one.state.is_final() || one.state == InstanceState::Cancelled)
             .map(|(node_ref, _)| node_ref)
     }

@@ -9,12 +9,11 @@ use antfarm_api::views::{
     StoredFiles, TroubleView,
 };
 use antfarm_model::{Dependency, ForagerNo, InstanceName, LogIndex, Name, NodeNo};
-use antfarm_scheduler::{GraphRecord, Instance, InstanceId, InstanceState, Instances, Stage, State};
+use antfarm_scheduler::{GraphRecord, Instance, InstanceId, InstanceState, Pending, Stage, State};
 
 use crate::api::Api;
 use crate::api::http::problem::Problem;
 use crate::api::resources::archive::lookup::{Loaded, split_reference};
-use crate::api::resources::nodes::pending::asking;
 use crate::api::resources::nodes::wording::for_display;
 use crate::convert::{ToApi, graph_view, label_map};
 
@@ -27,16 +26,18 @@ const MAX_DEPENDENCIES: usize = 100;
 /// Maximum number of instances in each list of a graph's view.
 pub(super) const MAX_LISTED: usize = 5;
 
-/// A snapshot of one graph. Taking one costs O(instances / 256 + pending approvals).
+/// A snapshot of one graph. Taking one costs O(log n).
 pub(crate) struct GraphSnapshot {
-    pub(crate) graph: GraphRecord,
+    pub(crate) graph: Arc<GraphRecord>,
     /// The last log index applied to the snapshot.
     pub(crate) at: LogIndex,
     /// Set if the graph was read from the archive.
     pub(crate) archived: Option<Arc<Loaded>>,
-    /// The instances that wait for an answer.
-    pub(super) asking: Vec<Instances>,
-    foragers: BTreeMap<ForagerNo, Name>,
+    /// The number of instances that wait for an answer.
+    pub(super) approvals: u32,
+    /// The first [`MAX_LISTED`] of them.
+    pub(super) asking: Vec<InstanceId>,
+    foragers: Arc<BTreeMap<ForagerNo, Name>>,
     args_limit: usize,
 }
 
@@ -87,14 +88,20 @@ impl Api {
 
 impl GraphSnapshot {
     pub(crate) fn of(state: &State, id: &str) -> Result<Self, Problem> {
-        let graph = current_graph(state, id)?.clone();
-        let foragers = state.foragers().map(|forager| (forager.no, forager.name.clone())).collect();
-        let (at, asking) = (state.applied().index, asking(state, graph.no));
-        Ok(Self { graph, at, archived: None, asking, foragers, args_limit: state.args_limit() })
+        let no = current_graph(state, id)?.no;
+        Ok(Self {
+            graph: state.shared_graph(no).ok_or_else(|| no_such_graph(id))?,
+            at: state.applied().index,
+            archived: None,
+            approvals: u32::try_from(state.pending_count(Pending::Approval, Some(no))).unwrap_or(u32::MAX),
+            asking: state.pending(Pending::Approval, Some(no), None).take(MAX_LISTED).collect(),
+            foragers: state.forager_names(),
+            args_limit: state.args_limit(),
+        })
     }
 
     pub(crate) fn of_archived(loaded: Arc<Loaded>, id: &str, at: LogIndex) -> Result<Self, Problem> {
-        let (snapshot, foragers) = (Self::of(&loaded.state, id)?, loaded.foragers.iter().cloned().collect());
+        let (snapshot, foragers) = (Self::of(&loaded.state, id)?, Arc::new(loaded.foragers.iter().cloned().collect()));
         Ok(Self { at, foragers, archived: Some(loaded), ..snapshot })
     }
 

@@ -4,6 +4,7 @@ mod archive;
 pub(crate) mod listings;
 mod page;
 mod selection;
+mod totals;
 
 use std::pin::pin;
 

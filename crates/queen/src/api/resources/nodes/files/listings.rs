@@ -10,6 +10,7 @@ use antfarm_store::{ListedFile, Listing, ReadError, Store};
 use tokio::sync::Semaphore;
 use tokio::time::Instant;
 
+use super::totals::Totals;
 use crate::api::http::locks::Locks;
 use crate::api::http::problem::Problem;
 use crate::api::resources::graphs::upload::acquire_permit;
@@ -31,6 +32,7 @@ pub(crate) struct Listings {
     cached: Mutex<VecDeque<Cached>>,
     locks: Locks<Outputs>,
     reads: Arc<Semaphore>,
+    pub(super) totals: Totals,
 }
 
 struct Cached {
@@ -42,7 +44,12 @@ struct Cached {
 
 impl Listings {
     pub(crate) fn new() -> Self {
-        Self { cached: Mutex::default(), locks: Locks::new(), reads: Arc::new(Semaphore::new(MAX_READS)) }
+        Self {
+            cached: Mutex::default(),
+            locks: Locks::new(),
+            reads: Arc::new(Semaphore::new(MAX_READS)),
+            totals: Totals::default(),
+        }
     }
 
     /// Returns a verified listing, or the store's error. Concurrent requests for one listing fetch it once. The outer

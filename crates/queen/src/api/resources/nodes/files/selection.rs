@@ -11,6 +11,7 @@ use antfarm_scheduler::{InstanceState, State};
 use antfarm_store::{Listing, ReadError, Store};
 use tokio::time::timeout;
 
+use super::totals::{Total, Version};
 use crate::api::Api;
 use crate::api::http::problem::{Kind, Problem};
 use crate::api::resources::graphs::snapshot::{GraphSnapshot, NodeRef};
@@ -34,11 +35,18 @@ impl Selection {
     pub(super) async fn new(api: Api, id: &str, node: &str) -> Result<Self, Problem> {
         let snapshot = Arc::new(api.unless_archived(id, Api::snapshot).await?);
         let node_ref = snapshot.node_ref(node)?;
+        let (totals, version) = (&api.listings.totals, Version::of(&snapshot.graph, node_ref.node));
         let counted = if node_ref.index.is_some() {
             count(&snapshot, node_ref)
+        } else if let Some(total) = totals.find(version) {
+            Ok(total)
         } else {
             let snapshot = Arc::clone(&snapshot);
-            api.shared.env.blocking(move || count(&snapshot, node_ref)).await
+            api.shared
+                .env
+                .blocking(move || count(&snapshot, node_ref))
+                .await
+                .inspect(|total| totals.insert(version, *total))
         };
         let (total, without_files) = counted?;
         Ok(Self { api, snapshot, node_ref, total, without_files })
@@ -121,8 +129,7 @@ impl Selection {
     }
 }
 
-/// The sum of the selected outputs, and the number of selected instances without any.
-fn count(snapshot: &GraphSnapshot, node_ref: NodeRef) -> Result<(OutputsView, u32), Problem> {
+fn count(snapshot: &GraphSnapshot, node_ref: NodeRef) -> Result<Total, Problem> {
     let (graph, name) = (&snapshot.graph, snapshot.name(node_ref));
     let is_parent = graph.shape().options(node_ref.node).sub_graph().is_some();
     if !is_parent && !graph.shape().has_outputs_at(node_ref.node) {

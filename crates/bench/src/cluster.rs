@@ -7,13 +7,13 @@ use antfarm_cli_support::Global;
 use antfarm_cli_support::Tool;
 use antfarm_cli_support::connection;
 use antfarm_cli_support::local_cluster::child::{Running, Spec};
-use antfarm_cli_support::local_cluster::layout::Layout;
+use antfarm_cli_support::local_cluster::layout::{Layout, Scheduling};
 use antfarm_cli_support::logging::LOG;
 use antfarm_client::views::{ClusterView, ForagerView};
 use antfarm_client::{Client, Page};
 use antfarm_drill::Sightings;
 use antfarm_env::{Env, SystemEnvironment};
-use antfarm_model::Span;
+use antfarm_model::{Order, Span};
 use anyhow::{Context, ensure};
 use rustix::process::Signal;
 use tempfile::TempDir;
@@ -66,6 +66,9 @@ pub(super) struct Shape {
     pub(super) retention: Option<Span>,
     /// Whether the cluster uses TLS and tokens.
     pub(super) secure: bool,
+    /// Whether the cluster has an object store, in its directory.
+    pub(super) store: bool,
+    pub(super) order: Order,
 }
 
 /// The status of a healthy cluster.
@@ -79,7 +82,7 @@ pub(super) struct Healthy {
 impl Cluster {
     /// Starts a cluster whose foragers have `tools` in addition to the built-in ones.
     pub(super) async fn start(shape: Shape, tools: &[Tool], target: &Target) -> anyhow::Result<Self> {
-        let Shape { queens, foragers, slots, prefetch, log, relayed, retention, secure } = shape;
+        let Shape { queens, foragers, slots, prefetch, log, relayed, retention, secure, store, order } = shape;
         let env = Env::new(SystemEnvironment::current());
         let folder = tempfile::Builder::new().prefix("antfarm-bench-").tempdir();
         let folder = folder.context("cannot create a temporary directory")?;
@@ -94,6 +97,7 @@ impl Cluster {
             secure,
             binary: target.binary.clone(),
             retention,
+            scheduling: Scheduling { order, ..Scheduling::default() },
             ..Layout::default()
         };
         let layout = layout.on_free_ports(&env)?;
@@ -103,7 +107,8 @@ impl Cluster {
         } else {
             None
         };
-        let specs = layout.write_queens(&env)?;
+        let store = store.then(|| layout.create_store()).transpose()?;
+        let specs = layout.write_queens_with(&env, store.as_ref())?;
         let global = &layout.credentials(&target.global);
         let each = (1..=queens).map(|queen| connection::client(global, &[layout.url(queen)]));
         let each = each.collect::<anyhow::Result<_>>()?;
@@ -115,7 +120,7 @@ impl Cluster {
         let ledgers = layout.ledgers();
         std::fs::create_dir_all(&ledgers).context("cannot create a directory for ledgers")?;
         let sightings = Sightings::default();
-        let foragers = layout.write_foragers(tools, None)?.into_iter().map(|spec| {
+        let foragers = layout.write_foragers_with(tools, None, store.as_ref(), &[])?.into_iter().map(|spec| {
             let running = if let Some(log) = log { spec.start_logging(log)? } else { sightings.start(&spec, LOG)? };
             Ok((spec, running))
         });

@@ -14,6 +14,7 @@ mod cpu;
 mod failover;
 mod fault;
 mod fleet;
+mod growth;
 mod idle;
 mod latency;
 mod load;
@@ -36,6 +37,7 @@ use self::core::Core;
 use apply::Apply;
 use cluster::Target;
 use failover::Failover;
+use growth::Growth;
 use idle::Idle;
 use latency::Latency;
 use scale::Scale;
@@ -58,6 +60,7 @@ enum Command {
     Apply(Apply),
     Core(Core),
     Failover(Failover),
+    Growth(Growth),
     Idle(Idle),
     Latency(Latency),
     Scale(Scale),
@@ -81,6 +84,7 @@ impl Bench {
             Command::Apply(apply) => apply.run(console),
             Command::Core(core) => core.run(console),
             Command::Failover(failover) => failover.run(target, console),
+            Command::Growth(growth) => growth.run(target, console),
             Command::Idle(idle) => idle.run(target, console),
             Command::Latency(latency) => latency.run(target, console),
             Command::Scale(scale) => scale.run(target, console),

@@ -41,6 +41,18 @@ fn bench_latency_reports_plausible_percentiles_and_rates() {
 }
 
 #[test]
+fn bench_growth_compares_a_chain_and_a_paged_list_at_two_sizes() {
+    let _turn = Turn::exclusive();
+    let call = ["bench", "growth", "labels", "pending", "--json", "--size", "11", "--runs", "1"];
+    let report = Command::antfarm(call).run().exits(0).json();
+    for (case, unit) in [("labels", "step"), ("pending", "item")] {
+        let case = &report["cases"][case];
+        assert!(case["unit"] == unit && case["small"]["size"] == 11 && case["large"]["size"] == 110, "{report}");
+        assert!(case["ratio"]["median"].as_f64() > Some(0.0), "{report}");
+    }
+}
+
+#[test]
 fn bench_idle_reports_each_queens_role_and_memory() {
     let _turn = Turn::exclusive();
     let call = ["bench", "idle", "--json", "--foragers", "2", "--seconds", "1"];

@@ -86,8 +86,8 @@ impl Trial {
             prefetch: (!self.auto_prefetch).then_some(self.prefetch),
             log: Some(logging::LOG),
             relayed: (self.round_trip_ms > 0).then(|| Duration::from_millis(self.round_trip_ms.into())),
-            retention: None,
             secure: self.secure,
+            ..Shape::default()
         };
         let cluster = Cluster::start(shape, &tools, target).await?;
         let before = cluster.healthy().await?;

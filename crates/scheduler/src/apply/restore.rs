@@ -8,6 +8,7 @@ use super::draft::Drafts;
 use super::failure::Failure;
 use super::{Answer, Step};
 use crate::command::{Activation, RestoreCommand};
+use crate::index::Wait;
 use crate::levels::Rule;
 use crate::machine::State;
 use crate::state::{
@@ -165,6 +166,7 @@ impl Step<'_> {
             require_decisions(record, std::iter::once(node), &unknown);
             record.restored_mut().listed_at.insert(node, fence);
             let all = record.all_of(node);
+            self.state.index.waits.add(Wait::Decision, &all);
             self.recount_unproven(&all);
         }
     }

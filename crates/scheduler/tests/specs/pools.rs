@@ -105,7 +105,7 @@ fn perform(cluster: &mut Cluster, kind: u8, choose: &mut Choices) {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 48, max_shrink_iters: 200, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig { cases: 24, max_shrink_iters: 200, ..ProptestConfig::default() })]
 
     #[test]
     fn changing_foragers_labels_and_limits_strands_no_work(

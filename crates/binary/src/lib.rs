@@ -13,13 +13,28 @@ use serde::de::DeserializeOwned;
 
 use bounded::Owned;
 
+/// The initial size of an output buffer. Most messages fit, and so are never moved.
+const INITIAL_BYTES: usize = 128;
+
 /// Encodes a value.
 ///
 /// # Panics
 /// If bincode cannot encode the type, such as a sequence of unknown length. All stored and sent types can be encoded.
 pub fn encode<T: Serialize + ?Sized>(value: &T) -> Vec<u8> {
-    bincode::serde::encode_to_vec(value, bincode::config::standard())
-        .expect("stored and sent types hold only what bincode can say")
+    let mut bytes = Output(Vec::with_capacity(INITIAL_BYTES));
+    bincode::serde::encode_into_writer(value, &mut bytes, bincode::config::standard())
+        .expect("stored and sent types hold only what bincode can say");
+    bytes.0
+}
+
+struct Output(Vec<u8>);
+
+impl bincode::enc::write::Writer for Output {
+    #[inline]
+    fn write(&mut self, bytes: &[u8]) -> Result<(), bincode::error::EncodeError> {
+        self.0.extend_from_slice(bytes);
+        Ok(())
+    }
 }
 
 /// Decodes a value. Returns `None` if the input is invalid or has trailing bytes.

@@ -99,6 +99,9 @@ impl GraphDefinition {
 
     /// Whether the dependencies form no cycle, by Kahn's algorithm (Topological sorting of large networks, 1962).
     fn is_acyclic(&self) -> bool {
+        if is_in_dependency_order(&self.nodes) {
+            return true;
+        }
         let mut waits_for = vec![0_usize; self.nodes.len()];
         let mut waited_for_by: Vec<Vec<usize>> = vec![Vec::new(); self.nodes.len()];
         for (no, node) in self.nodes.iter().enumerate() {
@@ -120,6 +123,11 @@ impl GraphDefinition {
         }
         ordered == self.nodes.len()
     }
+}
+
+/// Whether every node depends only on earlier ones, as in most graphs. That rules out a cycle without a search.
+pub(crate) fn is_in_dependency_order(nodes: &[NodeDefinition]) -> bool {
+    nodes.iter().enumerate().all(|(no, node)| node.predecessors().all(|of| of < no))
 }
 
 /// Whether the references are sorted by offset and each points to its own `null` in the arguments.

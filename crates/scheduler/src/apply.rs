@@ -101,6 +101,7 @@ impl State {
         self.core.elapsed = self.core.elapsed.max(entry.elapsed.min(Elapsed::LAST));
         self.core.requests.expire(self.core.elapsed);
         let mut step = Step::new(self, drafts);
+        step.events.reserve(2 * entry.commands.len());
         step.begin_phase();
         step.fire_timers();
         step.begin_phase();

@@ -19,8 +19,13 @@ const MAX_COPIED_BYTES: u64 = 32 << 20;
 
 /// Whether a document might use aliases or parameters. If so, its size does not bound the cost of reading it.
 pub fn may_expand(bytes: &[u8]) -> bool {
-    let has = |word: &[u8]| bytes.windows(word.len()).any(|window| window == word);
-    (bytes.contains(&b'&') && bytes.contains(&b'*')) || has(b"$param") || has(b"params") || has(b"{{")
+    let starts_parameter = |at| {
+        matches!(
+            bytes[at..],
+            [b'$', b'p', b'a', b'r', b'a', b'm', ..] | [b'p', b'a', b'r', b'a', b'm', b's', ..] | [b'{', b'{', ..]
+        )
+    };
+    (bytes.contains(&b'&') && bytes.contains(&b'*')) || (0..bytes.len()).any(starts_parameter)
 }
 
 /// Counts a document's values and expansions, and fails when they exceed the limits.

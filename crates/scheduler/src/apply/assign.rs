@@ -15,11 +15,12 @@ impl Step<'_> {
         let fence = self.fence();
         let graph = self.graph(instances.graph)?;
         let shape = Arc::clone(&graph.shape);
-        let alike: Vec<Instances> = graph.equal_ranges(instances).collect();
+        let mut alike = graph.equal_ranges(instances);
+        let (first, others) = (alike.next(), alike.collect::<Vec<_>>()); // a single range needs no allocation
         if let Some(request) = shape.request(instances.node) {
             self.allocate(forager, instances, &request)?;
         }
-        for instances in alike {
+        for instances in first.into_iter().chain(others) {
             self.open(&Attempts { instances, fence }, forager, &shape);
         }
         self.state.core.turns.serve(shape.tool(instances.node).class);
@@ -58,8 +59,8 @@ impl Step<'_> {
         if left(record, tool.class, &[0; 3]) < instances.len {
             return Err(Refusal::NoSlot);
         }
-        let node = shape.node(instances.node).ok_or(Refusal::UnknownInstance)?;
-        if node.pin.is_some_and(|pin| *pin != record.name) {
+        let (pin, deadline) = shape.pin_and_deadline(instances.node);
+        if pin.is_some_and(|pin| *pin != record.name) {
             return Err(Refusal::PinnedElsewhere);
         }
         if !self.state.meets(forager, shape.requires(instances.node)) {
@@ -69,7 +70,7 @@ impl Step<'_> {
             return Err(Refusal::NoStoreThere);
         }
         self.check_limits(shape, instances)?;
-        let expired = node.deadline.is_some_and(|deadline| deadline <= self.wall());
+        let expired = deadline.is_some_and(|deadline| deadline <= self.wall());
         let running = (graph.phase == GraphPhase::Running && !graph.forbids_start(instances.node))
             || planted(Bug::CancelNotChecked);
         let fence = self.fence();

@@ -37,7 +37,9 @@ impl Step<'_> {
         outcome: &AttemptOutcome,
         attempt: &Attempt,
     ) {
-        let Some(tool) = self.shape(instance.graph).map(|shape| shape.tool(instance.node).tool) else { return };
+        let Some(tool) = self.state.graph(instance.graph).map(|graph| graph.shape.tool(instance.node).tool) else {
+            return;
+        };
         let open_for = self.elapsed().since(attempt.started_at.unwrap_or(attempt.assigned_at));
         // A permanent failure does not count against the forager, because it would happen on any forager.
         let may_be_local = !self.is_permanent(outcome)

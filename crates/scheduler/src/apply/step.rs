@@ -28,7 +28,7 @@ pub(super) struct Step<'a> {
     pub(super) guarded: Option<super::request::Guarded>,
     pub(super) events: Vec<Event>,
     /// Foragers whose index entries `finish` must refresh.
-    changed: BTreeSet<ForagerNo>,
+    changed: Vec<ForagerNo>,
     /// Tools whose limit usage has changed, so that `finish` must refresh their index entries.
     pub(super) metered_tools: BTreeSet<ToolNo>,
     pub(super) metered_graphs: BTreeSet<GraphNo>,
@@ -73,6 +73,8 @@ impl<'a> Step<'a> {
         self.store_deferred();
         let State { core, index, garbage, last_work, .. } = self.state;
         *last_work = self.work.spent;
+        self.changed.sort_unstable();
+        self.changed.dedup();
         for forager in self.changed.iter().filter_map(|forager| core.foragers.get(forager)) {
             index.refresh_forager(forager, core.applied.index);
         }
@@ -249,7 +251,9 @@ impl<'a> Step<'a> {
         let state = record.state();
         let result = change(record);
         let now = record.state();
-        self.changed.insert(forager);
+        if self.changed.last() != Some(&forager) {
+            self.changed.push(forager);
+        }
         if now != state {
             self.emit(Event::Forager { forager, state: now });
         }

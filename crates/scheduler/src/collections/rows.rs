@@ -46,9 +46,9 @@ pub(crate) struct Texts {
 }
 
 impl Texts {
-    /// Creates an empty table with capacity for `texts` rows.
-    pub(crate) fn with_capacity(texts: usize) -> Self {
-        Self { ends: Ends(Vec::with_capacity(texts)), all: String::new() }
+    /// Creates an empty table with capacity for `texts` rows of `bytes` in total.
+    pub(crate) fn with_capacity(texts: usize, bytes: usize) -> Self {
+        Self { ends: Ends(Vec::with_capacity(texts)), all: String::with_capacity(bytes) }
     }
 
     /// Appends a string.
@@ -124,7 +124,7 @@ mod tests {
 
     #[test]
     fn appended_strings_are_read_back_unchanged() {
-        let mut texts = Texts::with_capacity(9);
+        let mut texts = Texts::with_capacity(9, 0);
         for text in ["", "é", "", "ab"] {
             texts.push(text);
         }

@@ -22,7 +22,9 @@ impl<K, V> Default for SharedMap<K, V> {
 
 impl<K: Ord + Clone, V: Clone> SharedMap<K, V> {
     /// The value of a key.
+    #[inline]
     pub(crate) fn get(&self, key: &K) -> Option<&V> {
+        self.blocks.first()?; // most maps of a graph are empty, and every access to an instance reads one
         let (block, at) = self.place(key).ok()?;
         Some(&self.blocks[block][at].1)
     }

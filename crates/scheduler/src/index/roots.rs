@@ -19,21 +19,19 @@ impl Roots {
 
     /// Collects all instances of `nodes`, which must be in ascending order. O(n log n).
     pub(crate) fn of(outline: &Outline, nodes: &[NodeNo]) -> Self {
-        let mut of_kinds: BTreeMap<u32, Vec<NodeNo>> = BTreeMap::new();
-        for node in nodes {
-            of_kinds.entry(outline.kind_of(*node)).or_default().push(*node);
+        let mut buckets: BTreeMap<QueueKey, Bucket> = BTreeMap::new();
+        for alike in nodes.chunk_by(|one, next| outline.kind_of(*one) == outline.kind_of(*next)) {
+            let bucket = buckets.entry(outline.queue_of(outline.kind_of(alike[0]))).or_default();
+            let instances = outline.shape().instances(alike[0]);
+            let ranges = alike.iter().map(|node| ((*node, 0), instances));
+            if bucket.ranges.is_empty() {
+                bucket.ranges = ranges.collect(); // builds full tree nodes in one pass
+            } else {
+                bucket.ranges.extend(ranges);
+            }
+            bucket.size += u64::from(instances) * alike.len() as u64;
         }
-        let mut of_queues: BTreeMap<QueueKey, Vec<NodeNo>> = BTreeMap::new();
-        for (kind, nodes) in of_kinds {
-            of_queues.entry(outline.queue_of(kind)).or_default().extend(nodes);
-        }
-        let bucket = |nodes: Vec<NodeNo>| {
-            let range = |node| ((node, 0), outline.shape().instances(node));
-            let ranges: BTreeMap<_, _> = nodes.into_iter().map(range).collect();
-            let size = ranges.values().map(|len| u64::from(*len)).sum();
-            Bucket { ranges, size, requests: None }
-        };
-        Self(of_queues.into_iter().map(|(key, nodes)| (key, bucket(nodes))).collect())
+        Self(buckets)
     }
 }
 

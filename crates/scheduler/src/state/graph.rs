@@ -298,8 +298,8 @@ impl GraphRecord {
     pub(crate) fn equal_ranges<'a>(&'a self, instances: &Instances) -> impl Iterator<Item = Instances> + use<'a> {
         let mut left = *instances;
         std::iter::from_fn(move || {
-            let (all, positions) = self.locate(&left)?;
-            let equal = all.equal(positions).count();
+            let (all, positions) = (left.len > 0).then(|| self.locate(&left))??;
+            let equal = if left.len == 1 { 1 } else { all.equal(positions).count() };
             Some(left.take_first(u32::try_from(equal.max(1)).unwrap_or(left.len)))
         })
     }

@@ -3,6 +3,7 @@
 //! Payloads are the frozen types of [`v1`], [`v2`] and [`v3`], never the in-memory types. Each value is written in the oldest
 //! version that can express it, so a cluster writes exactly the bytes of the release that introduced its feature level.
 
+mod buffers;
 mod frozen;
 mod released;
 #[expect(

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, VecDeque};
 use super::declared::Declarations;
 use crate::document::errors::Errors;
 use crate::document::quote::quote;
+use crate::soundness::is_in_dependency_order;
 use crate::{Name, NodeDefinition};
 
 /// The maximum number of nodes that a cycle error lists.
@@ -12,6 +13,9 @@ const NAMED_NODES: usize = 10;
 
 /// Reports an error for every strongly connected component of more than one node.
 pub(super) fn check(nodes: &[NodeDefinition], declared: &Declarations<'_, '_>, errors: &mut Errors) {
+    if is_in_dependency_order(nodes) {
+        return;
+    }
     for component in components(nodes) {
         let position = declared.nodes[component[0]].position;
         declared.with_path(component[0], |path| {

@@ -184,15 +184,12 @@ impl<'t, 'p> Declarations<'t, 'p> {
         self.nodes[number].size = self.with_path(number, |path| size(Place { tree, path }, limits, errors));
         let Some(name) = name else { return };
         let node = self.number(number);
-        let earlier = self.by_name.get(name).copied();
-        match earlier {
-            Some(earlier) => self.with_path(number, |path| {
+        let earlier = *self.by_name.entry(name).or_insert(node);
+        if earlier != node {
+            self.with_path(number, |path| {
                 let message = || format!("the id {} is already used by nodes[{earlier}]", quote(name));
                 errors.add(&Path::Key(path, "id"), position, message);
-            }),
-            None => {
-                self.by_name.insert(name, node);
-            }
+            });
         }
     }
 

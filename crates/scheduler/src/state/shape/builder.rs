@@ -22,6 +22,8 @@ pub(super) struct Builder {
     files: Distinct<Arc<NodeFiles>>,
     /// Each edge, as the dependency and its successor.
     edges: Vec<(NodeNo, Successor)>,
+    /// The dependencies of the node that is being added.
+    wanted: Vec<(Dependency, bool)>,
     instances: u32,
 }
 
@@ -35,8 +37,8 @@ impl Builder {
             on_deadline: graph.on_deadline,
             kinds: Vec::new(),
             pointers: Vec::new(),
-            names: Texts::with_capacity(nodes),
-            args: Texts::with_capacity(nodes),
+            names: Texts::with_capacity(nodes, graph.nodes.iter().map(|node| node.id.as_str().len()).sum()),
+            args: Texts::with_capacity(nodes, graph.nodes.iter().map(|node| node.args.json.len()).sum()),
             references: Rows::with_capacity(nodes),
             after: Rows::with_capacity(nodes),
             kind_of: Vec::with_capacity(nodes),
@@ -51,9 +53,19 @@ impl Builder {
 
             lookups: Lookups::default(),
             digest: Memo::default(),
+            bytes: Memo::default(),
         };
         let (tool_names, kinds, pointers) = (Distinct::new(), Distinct::new(), Distinct::new());
-        Self { part, tool_names, kinds, pointers, files: Distinct::new(), edges: Vec::new(), instances }
+        Self {
+            part,
+            tool_names,
+            kinds,
+            pointers,
+            files: Distinct::new(),
+            edges: Vec::new(),
+            wanted: Vec::new(),
+            instances,
+        }
     }
 
     /// Appends a node.
@@ -91,17 +103,20 @@ impl Builder {
         }
         part.first_instance.push(self.instances);
         self.instances += node.instances();
-        let wanted = part.dependencies_of(no, node.files.as_deref());
+        let wanted = &mut self.wanted;
+        part.dependencies_of(no, node.files.as_deref()).for_each(|one| wanted.push(one));
+        wanted.sort_unstable_by_key(|(of, needs_result)| (*of, !needs_result));
+        wanted.dedup_by_key(|(of, _)| *of);
         part.dependencies.push(u32::try_from(wanted.len()).expect("a graph's text is bounded"));
         let waits = |(of, needs_result): (Dependency, bool)| {
             (of.node, Successor { which: InstanceSelector::from(of.index), node: no, needs_result, conditional })
         };
-        self.edges.extend(wanted.into_iter().map(waits));
+        self.edges.extend(wanted.drain(..).map(waits));
     }
 
     /// Builds the part, and returns it with the tools that its kinds refer to.
     pub(super) fn finish(self) -> (Part, Vec<Name>) {
-        let Self { mut part, tool_names, kinds, pointers, files, mut edges, instances } = self;
+        let Self { mut part, tool_names, kinds, pointers, files, mut edges, instances, .. } = self;
         part.first_instance.push(instances);
 
         part.kinds = kinds.into_values();
@@ -117,7 +132,8 @@ impl Builder {
         for node in &by_name {
             part.successors.push(std::iter::from_fn(|| edges.next_if(|(of, _)| of == node)).map(|(_, waits)| waits));
         }
-        by_name.sort_unstable_by_key(|no| part.names.sort_key(part.row(*no)));
+        // The stable sort merges the long sorted runs that numbered names form.
+        by_name.sort_by_key(|no| part.names.sort_key(part.row(*no)));
         part.by_name = by_name;
         part.with_deadline = with_deadline(&part);
         part.lookups = Lookups::of(&part);

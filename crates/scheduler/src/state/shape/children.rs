@@ -91,6 +91,7 @@ impl Slot {
 impl Shape {
     /// The child that a node belongs to; `None` for a submitted node.
     #[doc(hidden)]
+    #[inline]
     pub fn owner(&self, node: NodeNo) -> Option<&Child> {
         self.child(*self.children.owners.get((node.0 as usize).checked_sub(self.root.len())?)?)
     }
@@ -214,7 +215,17 @@ impl Shape {
     }
 
     /// A node's deadline. In a child, all nodes but the handlers also have the deadline of their parent.
+    #[inline]
     pub(crate) fn deadline(&self, node: NodeNo) -> Option<WallTime> {
+        if (node.0 as usize) < self.root.len() {
+            self.kind(node).deadline_from(self.anchor)
+        } else {
+            self.deadline_in_child(node)
+        }
+    }
+
+    #[inline(never)]
+    fn deadline_in_child(&self, node: NodeNo) -> Option<WallTime> {
         let own = self.kind(node).deadline_from(self.anchor_of(node));
         let Some(child) = self.owner(node).filter(|_| !self.is_handler(node)) else { return own };
         own.into_iter().chain(self.deadline(child.origin.node)).min()

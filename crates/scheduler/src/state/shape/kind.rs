@@ -96,6 +96,7 @@ impl Kind {
 /// An interner: numbers distinct values in the order of their first occurrence.
 #[derive(Debug)]
 pub(super) struct Distinct<T> {
+    /// All values but the first, which in most graphs is the only one.
     numbers: BTreeMap<T, u32>,
     values: Vec<T>,
 }
@@ -107,6 +108,14 @@ impl<T: Ord + Clone> Distinct<T> {
 
     /// Returns the value's number, allocating one if the value is new.
     pub(super) fn number(&mut self, value: T) -> u32 {
+        match self.values.first() {
+            Some(first) if *first == value => return 0,
+            Some(_) => {}
+            None => {
+                self.values = vec![value];
+                return 0;
+            }
+        }
         if let Some(number) = self.numbers.get(&value) {
             return *number;
         }

@@ -105,7 +105,9 @@ impl Shape {
         let mut schedule: Box<[_]> = starts.chain(deadlines).collect();
         schedule.sort_unstable();
         if schedule != self.root.lookups.schedule {
-            Arc::make_mut(&mut self.root).lookups.schedule = schedule;
+            let root = Arc::make_mut(&mut self.root);
+            root.lookups.schedule = schedule;
+            root.bytes.clear();
         }
     }
 

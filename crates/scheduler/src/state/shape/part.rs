@@ -36,6 +36,7 @@ pub(super) struct Part {
     pub(super) files: Option<Box<ShapeFiles>>,
     pub(super) lookups: Lookups,
     pub(super) digest: Memo<[u8; 32]>,
+    pub(super) bytes: Memo<usize>,
 }
 
 impl Part {
@@ -75,6 +76,10 @@ impl Part {
 
     /// Memory use in bytes, without the struct itself.
     pub(super) fn bytes(&self) -> usize {
+        *self.bytes.of(|| self.count_bytes())
+    }
+
+    fn count_bytes(&self) -> usize {
         let columns = self.kind_of.capacity()
             + self.first_instance.capacity()
             + self.dependencies.capacity()

@@ -33,6 +33,7 @@ pub struct NodeSpec<'a> {
 }
 
 impl<'a> NodeSpec<'a> {
+    #[inline]
     pub(super) fn new(shape: &'a Shape, no: NodeNo) -> Self {
         let (part, row) = shape.locate(no);
         let kind = part.kind(no);
@@ -93,7 +94,7 @@ impl<'a> NodeSpec<'a> {
 
     /// The distinct dependencies, each with whether its result or its outputs are needed.
     pub(crate) fn dependencies(&self) -> BTreeMap<Dependency, bool> {
-        self.part.dependencies_of(self.no, self.shape.files(self.no))
+        self.part.dependencies_of(self.no, self.shape.files(self.no)).collect()
     }
 
     /// Rebuilds the node for a snapshot, without its `Control`, its labels and its files.
@@ -105,15 +106,19 @@ impl<'a> NodeSpec<'a> {
 }
 
 impl Part {
-    /// A node's distinct dependencies, each with whether its result or its outputs are needed. A producer outside the
-    /// part is not among them, because the child's parent has waited for it.
-    pub(super) fn dependencies_of(&self, node: NodeNo, files: Option<&NodeFiles>) -> BTreeMap<Dependency, bool> {
+    /// A node's dependencies, each with whether its result or its outputs are needed. Of repeated ones, the last counts.
+    /// A producer outside the part is not among them, because the child's parent has waited for it.
+    pub(super) fn dependencies_of(
+        &self,
+        node: NodeNo,
+        files: Option<&NodeFiles>,
+    ) -> impl Iterator<Item = (Dependency, bool)> {
         let after = self.after.get(self.row(node)).iter().map(|of| (Dependency::from(*of), false));
         let references = self.references.get(self.row(node)).iter().map(|packed| Dependency::from(packed.of));
         let list = self.controls.get(&node).and_then(Control::list_source);
         let sources = self.options.get(&node).into_iter().flat_map(|options| options.sources());
         let needed = references.chain(list).chain(producers(files)).chain(sources);
-        after.chain(needed.filter(|of| of.node.0 >= self.first).map(|of| (of, true))).collect()
+        after.chain(needed.filter(|of| of.node.0 >= self.first).map(|of| (of, true)))
     }
 }
 

@@ -67,11 +67,15 @@ impl Shape {
 
     /// What each attempt of a node takes from its forager's capacity, if anything.
     #[doc(hidden)]
+    #[inline]
     pub fn request(&self, node: NodeNo) -> Option<Resources> {
+        #[inline(never)]
+        fn combine(own: &Resources, default: Option<&Resources>) -> Option<Resources> {
+            Some(own.or(default.unwrap_or(own))).filter(|request| !request.is_empty())
+        }
         let kind = self.kind(node);
         let default = self.tools.get(*kind.tool.as_ref().ok()? as usize)?.resources.as_deref();
-        let own = kind.resources.as_deref().or(default)?;
-        Some(own.or(default.unwrap_or(own))).filter(|request| !request.is_empty())
+        combine(kind.resources.as_deref().or(default)?, default)
     }
 
     /// All settings that a node may have, also in a child that has not started.

@@ -154,7 +154,7 @@ macro_rules! unchanged {
     };
 }
 
-unchanged!(bool, u8, u16, u32, u64, Arc<str>, Arc<[u8]>, Name, String, FilePath, FilePattern);
+unchanged!(bool, u8, u16, u32, u64, Arc<str>, Name, String, FilePath, FilePattern);
 unchanged!(Result<bool, Arc<str>>);
 unwrapped!(u32: ForagerNo, NodeNo, ToolNo);
 unwrapped!(u64: Elapsed, Epoch, Fence, GraphNo, Incarnation, LogIndex, MemberId, Span, WallTime);

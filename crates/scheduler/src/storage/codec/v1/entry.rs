@@ -1,12 +1,11 @@
 //! Version 1 of a log entry.
 
-use std::sync::Arc;
-
 use antfarm_model::Name;
 
 use super::values::{AttemptIdV1, FailureKindV1, InstanceIdV1, ManifestV1, RejectReasonV1};
 use crate::command::{AttemptOutcome, Command, Decision, Entry, GraphSource, Registration, Verdict};
 use crate::state::{Attempts, Instances};
+use crate::storage::codec::buffers::{Bytes, Text};
 use crate::storage::codec::frozen::{Frozen, frozen};
 use crate::storage::codec::v3::commands_after_v2;
 
@@ -16,7 +15,7 @@ frozen! {
     enum CommandV1 for Command {
         PutTool(manifest: ManifestV1),
         DeleteTool { name: Name },
-        Upload { upload: u64, part: u32, bytes: Arc<[u8]>, parts: u32 },
+        Upload { upload: u64, part: u32, bytes: Bytes, parts: u32 },
         Submit(source: GraphSourceV1),
         CancelGraph { graph: u64 },
         PauseGraph { graph: u64 },
@@ -45,18 +44,18 @@ frozen! {
         | commands_after_v2!()
 }
 
-frozen! { enum GraphSourceV1 for GraphSource { Inline(bytes: Arc<[u8]>), Uploaded { upload: u64, parts: u32 } } }
+frozen! { enum GraphSourceV1 for GraphSource { Inline(bytes: Bytes), Uploaded { upload: u64, parts: u32 } } }
 frozen! { struct InstancesV1 for Instances { graph: u64, node: u32, start: u32, len: u32 } }
 frozen! { struct AttemptsV1 for Attempts { instances: InstancesV1, fence: u64 } }
-frozen! { enum VerdictV1 for Verdict { Retry { assume_ended: bool }, Succeed { result: Arc<str> }, Fail } }
+frozen! { enum VerdictV1 for Verdict { Retry { assume_ended: bool }, Succeed { result: Text }, Fail } }
 
 frozen! {
     struct DecisionV1 for Decision {
         instance: InstanceIdV1,
         fence: u64,
         verdict: VerdictV1,
-        by: Arc<str>,
-        why: Arc<str>,
+        by: Text,
+        why: Text,
     }
 }
 
@@ -77,8 +76,8 @@ frozen! {
 
 frozen! {
     enum AttemptOutcomeV1 for AttemptOutcome {
-        Succeeded { result: Arc<str> },
-        Failed { kind: FailureKindV1, message: Arc<str> },
+        Succeeded { result: Text },
+        Failed { kind: FailureKindV1, message: Text },
         Cancelled { started: bool },
         Interrupted,
     }

@@ -1,10 +1,9 @@
 //! Version 1 of a submitted graph.
 
-use std::sync::Arc;
-
 use antfarm_model::{Args, Dependency, GraphDefinition, Name, NodeDefinition, OnDeadline, OnFailure, Reference};
 use serde::Serialize;
 
+use crate::storage::codec::buffers::Text;
 use crate::storage::codec::frozen::{Frozen, FrozenSlice, frozen};
 
 frozen! {
@@ -44,6 +43,6 @@ frozen! {
 
 frozen! { enum OnFailureV1 for OnFailure { FailGraph, Continue } }
 frozen! { enum OnDeadlineV1 for OnDeadline { FailGraph, SkipSuccessors, Continue } }
-frozen! { struct ArgsV1 for Args { json: Arc<str>, references: Vec<ReferenceV1> } }
-frozen! { struct ReferenceV1 for Reference { at: u32, of: DependencyV1, pointer: Option<Arc<str>> } }
+frozen! { struct ArgsV1 for Args { json: Text, references: Vec<ReferenceV1> } }
+frozen! { struct ReferenceV1 for Reference { at: u32, of: DependencyV1, pointer: Option<Text> } }
 frozen! { struct DependencyV1 for Dependency { node: u32, index: Option<u32> } }

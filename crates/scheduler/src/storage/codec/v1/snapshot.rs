@@ -13,6 +13,7 @@ use crate::state::{
     Ending, Forager, ForagerRecord, GraphPhase, GraphState, History, Instance, InstanceState, NodeProgress,
     OlderAttempts, OpenAttempt, Penalties, Position, ToolQuarantine, ToolUse, Turns, VerdictKind,
 };
+use crate::storage::codec::buffers::Bytes;
 use crate::storage::codec::frozen::{Frozen, frozen, unwrapped};
 use crate::storage::snapshot::{GraphHead, Record};
 
@@ -30,7 +31,7 @@ frozen! {
         },
         Tool { no: u32, name: Name, manifest: Option<Box<ManifestV1>>, users: u32 },
         Forager(forager: Box<ForagerV1>),
-        Upload { upload: u64, part: u32, bytes: Arc<[u8]>, dropped_at: u64 },
+        Upload { upload: u64, part: u32, bytes: Bytes, dropped_at: u64 },
         Tombstone { name: Name, until: u64 },
         Graph(head: GraphHeadV1),
         Nodes(nodes: Vec<NodeV1>),

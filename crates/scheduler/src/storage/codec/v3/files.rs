@@ -10,6 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::command::{ArchiveCommand, FilesCommand};
 use crate::state::{ArchiveRoot, BackupRecord, Backups, ForagerFiles, TokenChange};
+use crate::storage::codec::buffers::Bytes;
 use crate::storage::codec::frozen::{Frozen, frozen, unwrapped};
 use crate::storage::codec::v1::entry::GraphSourceV1;
 use crate::storage::codec::v1::graph::DependencyV1;
@@ -21,7 +22,7 @@ unwrapped!([u64; 2]: Namespace);
 
 frozen! {
     enum FilesCommandV3 for FilesCommand {
-        UploadBundle { upload: u64, part: u32, bytes: Arc<[u8]> },
+        UploadBundle { upload: u64, part: u32, bytes: Bytes },
         PutBundle { digest: [u8; 32], source: GraphSourceV1 },
         KeepBundle { digest: [u8; 32] },
         SetStore { marker: StoreMarkerV3, replaces: Option<StoreMarkerV3> },
@@ -39,7 +40,7 @@ frozen! {
         Store { marker: Option<StoreMarkerV3>, inherited: Vec<(u64, [u64; 2])> },
         Forager { forager: u32, files: Box<ForagerFilesV3> },
         Bundle { digest: [u8; 32], kept_until: u64 },
-        BundlePart { digest: [u8; 32], bytes: Arc<[u8]> },
+        BundlePart { digest: [u8; 32], bytes: Bytes },
         Backups { backups: BackupsV3 },
         Archive(root: Box<ArchiveRootV3>),
         PendingChange { number: u64, change: TokenChangeV3 },

@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::command::FlowCommand;
 use crate::state::{ApprovalAnswer, ChildProgress, ConditionState, Gate, Origin, Stage};
+use crate::storage::codec::buffers::Bytes;
 use crate::storage::codec::frozen::{Frozen, frozen};
 use crate::storage::codec::v1::graph::ArgsV1;
 use crate::storage::codec::v1::values::{BackoffV1, CostClassV1, EffectClassV1, InstanceIdV1};
@@ -91,7 +92,7 @@ frozen! { enum ActionV3 for Action { Approval(approval: ApprovalV3), Graph(graph
 frozen! { struct ApprovalV3 for Approval { prompt: Arc<str>, tokens: Vec<Name> } }
 frozen! { enum OnCancelV3 for OnCancel { Stop, Cleanup } }
 frozen! { enum StoredChildV3 for StoredChild { Live(origin: OriginV3), Discarded { nodes: u32, instances: u32 } } }
-frozen! { struct OriginV3 for Origin { node: u32, index: u32, started_at: u64, encoded: Arc<[u8]> } }
+frozen! { struct OriginV3 for Origin { node: u32, index: u32, started_at: u64, encoded: Bytes } }
 frozen! { enum StageV3 for Stage { None, Evaluating, Starting, InChild, Asking, Filtered, Tolerated } }
 frozen! { enum ConditionV3 for ConditionState { Unknown, Evaluating, Known(verdict: bool), PerItem { bytes: u32 } } }
 frozen! { struct GateV3 for Gate { pending: u32, failures: Vec<(u32, u32)>, condition: ConditionV3 } }

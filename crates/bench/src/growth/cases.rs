@@ -61,7 +61,8 @@ pub(super) const CASES: &[Case] = &[
     list("results", 50_000, Array, "/v1/graphs/g0/results", "results"),
     list("instances", 20_000, Array, "/v1/graphs/g0/nodes?state=succeeded", "nodes"),
     list("nodes", 5_000, FINISHED, "/v1/graphs/g0/nodes", "nodes"),
-    list("files", 100, Outputs, "/v1/graphs/g0/nodes/n0/files", "files"),
+    // Both sizes exceed the queen's cache of listings.
+    list("files", 300, Outputs, "/v1/graphs/g0/nodes/n0/files", "files"),
     list("graphs", 500, Graphs(APPROVAL, "needs_approval"), "/v1/graphs", "graphs"),
     list("pending", 3_000, Nodes(APPROVAL, "needs_approval"), "/v1/pending", "pending"),
     list("schedules", 500, Schedules, "/v1/schedules", "schedules"),

@@ -105,7 +105,8 @@ impl Growth {
 
 impl Report {
     fn text(&self) -> String {
-        let mut table = Table::new(&["case", "unit", "small", "CPU, µs", "large", "CPU, µs", "ratio", "range"]);
+        let mut table =
+            Table::new(&["case", "unit", "small", "microseconds", "large", "microseconds", "ratio", "range"]);
         for (name, Comparison { unit, small, large, ratio }) in &self.cases {
             let costs = [small, large].map(|it| [it.size.to_string(), format!("{:.2}", it.cpu_us_per_unit.median)]);
             let ratios = [format!("{:.2}", ratio.median), format!("{:.2}–{:.2}", ratio.min, ratio.max)];

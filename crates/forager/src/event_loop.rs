@@ -184,8 +184,7 @@ impl EventLoop {
         // The report of an upload must not overtake its attempt's start.
         let results = cluster.sessions().queued_results().filter(|_| !attempts.table().may_have_transfers());
         if !batch.delays(results, attempts.table().unstarted_count(), env.monotonic()) {
-            attempts.send_accepted(cluster);
-            cluster.sessions().flush();
+            attempts.send_reports(cluster);
         }
     }
 

@@ -280,9 +280,14 @@ impl Attempts {
         self.calls.note(graph, node, index);
     }
 
-    pub(super) fn send_accepted(&mut self, cluster: &mut Cluster) {
+    /// Sends the starts, results and other messages that are queued.
+    pub(super) fn send_reports(&mut self, cluster: &mut Cluster) {
         if !self.accepted.is_empty() {
             cluster.sessions().send_to_leader_first(Accept { attempts: std::mem::take(&mut self.accepted) }.into());
+        }
+        cluster.sessions().flush();
+        if let Some(prefetcher) = &mut self.prefetcher {
+            prefetcher.reports_sent(self.env.monotonic());
         }
     }
 

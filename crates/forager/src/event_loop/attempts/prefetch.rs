@@ -47,8 +47,8 @@ pub(super) struct Prefetcher {
     runs: BTreeMap<Name, (u32, Duration)>,
     /// The number of attempts that ended in the current measurement window and ran for at most one window length.
     short_runs: u32,
-    /// The attempt that is sampled to measure the leader's confirmation latency, and when its result was reported.
-    timed: Option<(AttemptRef, Duration)>,
+    /// The attempt that is sampled to measure the leader's confirmation latency, and when its result was sent.
+    timed: Option<(AttemptRef, Option<Duration>)>,
     /// The shortest delay between reporting a result and its confirmation in the current measurement window.
     latency: Option<Duration>,
     paused_until: Duration,
@@ -92,10 +92,10 @@ impl Prefetcher {
         (self.accepted_depth() > 0).then_some(self.window_start + self.window)
     }
 
-    /// Records an attempt whose result is reported in this iteration of the event loop.
-    pub(super) fn ended(&mut self, attempt: AttemptRef, tool: &Name, took: Duration, now: Duration) {
+    /// Records an attempt whose result is about to be reported.
+    pub(super) fn ended(&mut self, attempt: AttemptRef, tool: &Name, took: Duration) {
         self.short_runs = self.short_runs.saturating_add(u32::from(took <= self.window));
-        self.timed.get_or_insert((attempt, now));
+        self.timed.get_or_insert((attempt, None));
         if let Some((count, total)) = self.runs.get_mut(tool) {
             (*count, *total) = (count.saturating_add(1), total.saturating_add(took));
         } else {
@@ -103,9 +103,16 @@ impl Prefetcher {
         }
     }
 
+    /// Records that all results so far were sent. The time that they spent in a batch is not the leader's latency.
+    pub(super) fn reports_sent(&mut self, now: Duration) {
+        if let Some((_, sent_at)) = &mut self.timed {
+            sent_at.get_or_insert(now);
+        }
+    }
+
     pub(super) fn confirmed(&mut self, attempts: &[AttemptRef], now: Duration) {
-        if let Some((_, reported_at)) = self.timed.take_if(|(attempt, _)| attempts.contains(attempt)) {
-            self.latency = self.latency.into_iter().chain([now.saturating_sub(reported_at)]).min();
+        if let Some((_, Some(sent_at))) = self.timed.take_if(|(attempt, _)| attempts.contains(attempt)) {
+            self.latency = self.latency.into_iter().chain([now.saturating_sub(sent_at)]).min();
         }
     }
 
@@ -168,7 +175,7 @@ mod tests {
     /// Ends `count` attempts of `tool` at time `now`, and returns the offer.
     fn end(prefetcher: &mut Prefetcher, count: u32, tool: &str, took: u64, now: u64) -> String {
         let tool = Name::new(tool).expect("it is a name");
-        (0..count).for_each(|_| prefetcher.ended(ATTEMPT, &tool, ms(took), ms(now)));
+        (0..count).for_each(|_| prefetcher.ended(ATTEMPT, &tool, ms(took)));
         prefetcher.update(ms(now));
         let tools: Vec<&str> = prefetcher.offer.tools.iter().map(Name::as_str).collect();
         format!("{} {tools:?}", prefetcher.offer.depth)
@@ -201,10 +208,22 @@ mod tests {
     fn tools_with_longer_attempts_are_prefetched_when_the_leader_is_slow_to_confirm_results() {
         let mut prefetcher = Prefetcher::new(8, ms(0));
         end(&mut prefetcher, 8, "a", 60, 5);
+        prefetcher.reports_sent(ms(5));
         prefetcher.confirmed(&[ATTEMPT], ms(50));
         assert_eq!(end(&mut prefetcher, 0, "a", 60, 50), "0 []");
         assert_eq!(end(&mut prefetcher, 16, "a", 60, 220), r#"16 ["a"]"#);
         assert_eq!(prefetcher.longest_wait(), ms(720));
+    }
+
+    #[test]
+    fn the_time_that_a_result_waits_in_a_batch_does_not_widen_the_window() {
+        let mut prefetcher = Prefetcher::new(8, ms(0));
+        end(&mut prefetcher, 1, "a", 1, 5);
+        prefetcher.reports_sent(ms(25));
+        prefetcher.reports_sent(ms(30));
+        prefetcher.confirmed(&[ATTEMPT], ms(40));
+        prefetcher.update(ms(50));
+        assert_eq!(prefetcher.window, WINDOW_LATENCIES * ms(15));
     }
 
     #[test]

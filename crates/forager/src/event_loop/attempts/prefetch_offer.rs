@@ -34,7 +34,7 @@ impl Attempts {
 
     pub(super) fn record_run_time(&mut self, assign: &Assign, began: Duration) {
         if let Some(prefetcher) = &mut self.prefetcher {
-            prefetcher.ended(assign.attempt, &assign.work.tool, self.now.saturating_sub(began), self.now);
+            prefetcher.ended(assign.attempt, &assign.work.tool, self.now.saturating_sub(began));
         }
     }
 

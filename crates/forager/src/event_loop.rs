@@ -308,6 +308,8 @@ impl EventLoop {
             attempts.add_files(*files);
         } else if let Extension::Resources(request) = extension {
             attempts.add_request(request);
+        } else if let Extension::NeedsSlot(marked) = extension {
+            attempts.require_slots(marked.attempts);
         } else if let Extension::BundleChunk(chunk) = extension {
             exchange.chunk_received(chunk);
         } else if let Extension::InputsPage(page) = extension {

@@ -9,7 +9,7 @@ mod reachability;
 mod socket;
 mod watchdog;
 
-use antfarm_model::Outputs;
+use antfarm_model::{Outputs, ProtocolLevel};
 use antfarm_protocol::{
     AttemptUsage, Extension, FilesResult, ForagerMessage, MAX_MESSAGES, MaskedResult, Outcome, QueenMessage, TaskResult,
 };
@@ -37,6 +37,8 @@ pub(crate) struct Outgoing {
     pub(crate) messages: mpsc::Sender<Queued>,
     /// Extension messages, which are sent only while `messages` is empty.
     pub(crate) extensions: mpsc::Sender<Extension>,
+    /// The negotiated protocol level.
+    pub(crate) level: ProtocolLevel,
 }
 
 /// A message that waits to be sent.

@@ -105,6 +105,21 @@ pub enum Extension {
     /// A forager describes its persistent workers.
     #[serde(rename = "forager.workers")]
     Workers(WorkerReport),
+    /// A leader marks attempts that must not be accepted ahead of a free slot.
+    #[serde(rename = "task.needs_slot")]
+    NeedsSlot(NeedsSlot),
+}
+
+/// Attempts that a forager may accept only when they start. The leader sends it before each of their assignments.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct NeedsSlot {
+    /// At most [`NeedsSlot::MAX_ATTEMPTS`] attempts.
+    pub attempts: Vec<AttemptRef>,
+}
+
+impl NeedsSlot {
+    /// The maximum number of attempts in one message.
+    pub const MAX_ATTEMPTS: usize = 512;
 }
 
 /// Sent instead of `task.result` if an attempt succeeded and a secret was masked in its result.
@@ -279,7 +294,8 @@ impl Extension {
             | Self::Capacity(_)
             | Self::Resources(_)
             | Self::Usage(_)
-            | Self::Workers(_) => ProtocolLevel::V3,
+            | Self::Workers(_)
+            | Self::NeedsSlot(_) => ProtocolLevel::V3,
         }
     }
 
@@ -335,6 +351,9 @@ impl Extension {
             "task.resources" => Self::Resources(parse_if(frame, TaskResources::is_valid)?),
             "task.usage" => Self::Usage(parse_if(frame, AttemptUsages::is_valid)?),
             "forager.workers" => Self::Workers(parse_if(frame, WorkerReport::is_valid)?),
+            "task.needs_slot" => {
+                Self::NeedsSlot(parse_if(frame, |sent: &NeedsSlot| sent.attempts.len() <= NeedsSlot::MAX_ATTEMPTS)?)
+            }
             _ => return None,
         };
         (extension.since() <= level).then_some(extension)
@@ -349,7 +368,8 @@ fn parse_if<T: DeserializeOwned>(frame: &[u8], is_valid: impl FnOnce(&T) -> bool
 pub(crate) mod tests {
     use super::*;
 
-    pub(crate) const GOLDEN: [&str; 11] = [
+    pub(crate) const GOLDEN: [&str; 12] = [
+        r#"{"type":"task.needs_slot","attempts":[{"graph":1,"node":2,"index":0,"fence":77}]}"#,
         r#"{"type":"task.keys","keys":[{"attempt":{"graph":1,"node":2,"index":0,"fence":77},"key":"g@1/send/9f2c-0"}]}"#,
         r#"{"type":"task.masked_result","attempt":{"graph":1,"node":2,"index":0,"fence":77},"result":{"key":"***"}}"#,
         r#"{"type":"forager.prefetch","depth":64,"tools":["echo"]}"#,
@@ -367,7 +387,8 @@ pub(crate) mod tests {
     fn extensions_match_their_documented_bytes_and_are_rejected_below_their_protocol_level() {
         for text in GOLDEN {
             assert!(include_str!("../DESIGN.md").contains(text), "{text}");
-            let level = if text.contains("task.keys") || text.contains("masked_result") { 3 } else { 2 };
+            let level =
+                if ["task.keys", "masked_result", "needs_slot"].iter().any(|name| text.contains(name)) { 3 } else { 2 };
             assert_eq!(Extension::decode_at(text.as_bytes(), ProtocolLevel(level)).expect(text).encode(), text);
             assert_eq!(Extension::decode_at(text.as_bytes(), ProtocolLevel(level - 1)), None);
         }

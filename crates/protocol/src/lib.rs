@@ -38,7 +38,7 @@ pub use compat::negotiate_level;
 pub use error::{Bounded, DecodeError, EncodeError};
 pub use extension::{
     ArgsPart, AttemptKey, AttemptKeys, ClusterLimits, Extension, ForagerLabels, Goodbye, Grace, LogChunk, LogRead,
-    MaskedResult, Prefetch, UseArgs,
+    MaskedResult, NeedsSlot, Prefetch, UseArgs,
 };
 pub use files::{
     BundleChunk, BundleRead, ClusterStore, FilesResult, ForagerStore, InputSource, InputsPage, InputsRead, StoreStatus,

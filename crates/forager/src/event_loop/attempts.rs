@@ -54,6 +54,8 @@ pub(crate) struct Attempts {
     task_files: Announced<TaskFiles>,
     /// The requests of attempts that have not been admitted.
     requests: Announced<Resources>,
+    /// The attempts that the leader has marked with `task.needs_slot`.
+    needing_slots: Announced<()>,
     allocations: Allocations,
     /// `None` if the prefetch is configured instead of automatic.
     prefetcher: Option<Prefetcher>,
@@ -95,6 +97,7 @@ impl Attempts {
             keys: Announced::new(),
             task_files: Announced::new(),
             requests: Announced::new(),
+            needing_slots: Announced::new(),
             allocations: Allocations::new(options, held),
             calls: Calls::default(),
             pending_launches: Vec::new(),
@@ -408,6 +411,7 @@ impl Attempts {
         self.keys.take(&report.attempt());
         self.task_files.take(&report.attempt());
         self.requests.take(&report.attempt());
+        self.needing_slots.take(&report.attempt());
         self.allocations.release(&report.attempt());
         self.files.release(&report.attempt());
         self.table.add_report(report);

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
-use antfarm_model::{Epoch, MemberId, Name};
+use antfarm_model::{Epoch, MemberId, Name, ProtocolLevel};
 use antfarm_protocol::{AttemptUsage, Extension, ForagerMessage, Goodbye, MemberAddress};
 use antfarm_storage::QueueLength;
 use tokio::sync::mpsc;
@@ -126,6 +126,10 @@ impl Sessions {
 
     pub(super) fn leader_address(&self) -> Option<&QueenAddress> {
         self.address(self.leader?)
+    }
+
+    pub(super) fn leader_level(&self) -> Option<ProtocolLevel> {
+        Some(self.open.get(&self.leader?)?.outgoing.level)
     }
 
     pub(super) fn follow(&mut self, session: SessionNo) {

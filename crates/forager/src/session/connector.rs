@@ -180,7 +180,7 @@ async fn serve(connection: Connection, address: &QueenAddress, context: &Context
     let session = SessionNo(context.next.fetch_add(1, Ordering::Relaxed));
     let (messages, queue) = mpsc::channel(OUTGOING_MESSAGES);
     let (extensions, extension_queue) = mpsc::channel(OUTGOING_EXTENSIONS);
-    let outgoing = Outgoing { messages, extensions };
+    let outgoing = Outgoing { messages, extensions, level };
     let opened = Event::Opened { session, address: address.clone(), cluster, outgoing };
     context.events.send(opened).await.ok()?;
     let replacement = tokio::select! {

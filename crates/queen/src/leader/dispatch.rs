@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use antfarm_model::{Elapsed, Epoch, ForagerNo, LogIndex};
 use antfarm_protocol::{
-    AttemptKey, AttemptKeys, AttemptRef, Cancel, CancelReason, Extension, Grace, Hello, TaskResources,
+    AttemptKey, AttemptKeys, AttemptRef, Cancel, CancelReason, Extension, Grace, Hello, NeedsSlot, TaskResources,
 };
 use antfarm_scheduler::{
     AttemptId, AttemptOutcome, Capability, Command, FailureKind, Forager, InFlight, ItemKeys, State,
@@ -266,16 +266,16 @@ impl DispatchPass<'_> {
             } else if let Some(tracked) = attempts.get_mut(&id) {
                 tracked.cancelled_at = None; // an upload withdraws a cancellation for a timeout
             } else if !self.builder.is_budget_exhausted() {
-                unsent.push(id);
+                unsent.push((id, self.state.needs_slot(id.instance.graph, id.instance.node)));
             }
         }
         if forager.prefetch > 0 || forager.open_count() > forager.slots {
             // The forager starts attempts in the order sent, so send prefetched attempts last. Otherwise they could
             // take slots that were assigned to other attempts.
-            unsent.sort_by_cached_key(|id| (!self.state.needs_slot(id.instance.graph, id.instance.node), id.fence));
+            unsent.sort_by_key(|(id, needs_slot)| (!needs_slot, id.fence));
         }
-        let mut keys = Vec::new();
-        for id in unsent {
+        let (mut keys, mut marked) = (Vec::new(), Vec::new());
+        for (id, needs_slot) in unsent {
             if self.builder.is_budget_exhausted() {
                 break;
             }
@@ -286,6 +286,7 @@ impl DispatchPass<'_> {
                         connection
                             .queue_extension(Extension::Grace(Grace { attempt: assign.attempt, grace_ms: grace.0 }));
                     }
+                    marked.extend(needs_slot.then_some(assign.attempt));
                     connection.queue(assign);
                     self.assigned.push(id);
                     attempts.insert(id, TrackedAttempt::sent(self.now));
@@ -300,6 +301,9 @@ impl DispatchPass<'_> {
         }
         for keys in keys.chunks(AttemptKeys::MAX_KEYS) {
             connection.queue_extension(Extension::Keys(AttemptKeys { keys: keys.to_vec() }));
+        }
+        for attempts in marked.chunks(NeedsSlot::MAX_ATTEMPTS) {
+            connection.queue_extension(Extension::NeedsSlot(NeedsSlot { attempts: attempts.to_vec() }));
         }
         waits
     }

@@ -1,4 +1,4 @@
-//! Holds what the leader sends ahead of an assignment: an attempt's idempotency key, files or request.
+//! Holds what the leader sends ahead of an assignment, such as an attempt's idempotency key, files or request.
 
 use std::collections::BTreeMap;
 

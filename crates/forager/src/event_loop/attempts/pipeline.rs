@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use antfarm_model::{EffectClass, Name};
+use antfarm_model::{EffectClass, ProtocolLevel};
 use antfarm_protocol::{Assign, AttemptRef};
 use antfarm_storage::StorageError;
 
@@ -18,11 +18,17 @@ use crate::report::Report;
 const TIME_LIMIT_FACTOR: u32 = 100;
 
 impl Attempts {
+    /// Handles `task.needs_slot`.
+    pub(in crate::event_loop) fn require_slots(&mut self, attempts: Vec<AttemptRef>) {
+        self.needing_slots.add(attempts.into_iter().map(|attempt| (attempt, ())), |it| self.table.is_open(it));
+    }
+
     /// Starts the oldest queued attempts beyond the slots. Call `fill_slots` first.
-    pub(in crate::event_loop) fn fill_pipeline(&mut self, cluster: &Cluster) -> Result<(), StorageError> {
+    pub(in crate::event_loop) fn fill_pipeline(&mut self, cluster: &mut Cluster) -> Result<(), StorageError> {
         let Some(prefetcher) = self.prefetcher.as_ref().filter(|it| it.pipeline_depth() > 0) else { return Ok(()) };
         let (most, longest_wait) = (self.config.slots + prefetcher.pipeline_depth(), prefetcher.longest_wait());
-        if !self.keeper_knows_free_slots() {
+        // An older leader does not mark the attempts that need a slot.
+        if cluster.sessions().leader_level() < Some(ProtocolLevel::V3) || !self.keeper_knows_free_slots() {
             return Ok(());
         }
         for _ in self.table.slots_in_use()..most as usize {
@@ -59,18 +65,9 @@ impl Attempts {
             && time_limit >= TIME_LIMIT_FACTOR * longest_wait
             && self.tools.is_persistent(work)
             && !self.config.class_slots.contains_key(&work.class)
-            && self.is_prefetched(&work.tool)
+            && self.needing_slots.find(attempt).is_none()
             && self.allocations.find(attempt).is_none()
             && self.task_files.find(attempt).is_none_or(|files| self.files.are_ready_for_worker(files))
-    }
-
-    /// Whether the leader has assigned more attempts of the tool than there are slots. It never does so for a tool with
-    /// a rate, whose attempts must start when they are accepted.
-    fn is_prefetched(&self, tool: &Name) -> bool {
-        let running =
-            self.table.running().filter(|(_, it)| !it.is_stopping()).filter_map(|(_, it)| it.assign.as_deref());
-        let open = self.table.unstarted().map(|(assign, _)| assign).chain(running);
-        open.filter(|assign| assign.work.tool == *tool).nth(self.config.slots as usize).is_some()
     }
 
     /// Returns an attempt that got no slot to the leader.

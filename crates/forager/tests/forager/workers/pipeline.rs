@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use antfarm_env::{Env, Environment, SystemEnvironment, Task};
 use antfarm_model::CostClass;
+use antfarm_protocol::NeedsSlot;
 
 use super::*;
 use crate::queen::start_in;
@@ -34,13 +35,15 @@ impl Environment for Frozen {
 }
 
 /// A forager that passes two attempts to its keeper beyond its slots, which are both taken.
-async fn busy() -> Farm {
+async fn busy(level: &'static str) -> Farm {
     let mut farm = Farm::with(|config, _| {
         config.1.auto_prefetch = true;
         config.0.class_slots.insert(CostClass::Model, 1);
     })
     .await;
     farm.exit(ForagerHandle::hand_over).await;
+    farm.queen.headers.retain(|(name, _)| *name != LEVEL);
+    farm.queen.headers.push((LEVEL, level));
     let env = Env::new(Frozen(SystemEnvironment::current(), SystemEnvironment::current().boot_time()));
     farm.forager = Some(start_in(env, host(), Arc::new(SystemDisk), farm.config.clone()).await);
     farm.session = farm.queen.lead(3).await.0;
@@ -71,7 +74,7 @@ async fn is_launched(farm: &mut Farm, change: fn(&mut Assign)) -> bool {
 
 #[tokio::test]
 async fn an_attempt_behind_long_ones_is_returned_without_having_run_also_after_a_restart() {
-    let mut farm = busy().await;
+    let mut farm = busy("3").await;
     assert!(is_launched(&mut farm, |_| {}).await);
     farm.exit(ForagerHandle::hand_over).await;
     farm.restart().await;
@@ -81,13 +84,12 @@ async fn an_attempt_behind_long_ones_is_returned_without_having_run_also_after_a
 }
 
 #[tokio::test]
-async fn repeated_attempts_and_those_with_little_time_or_a_possible_limit_wait_in_the_forager() {
-    let mut farm = busy().await;
-    let changes: [fn(&mut Assign); 5] = [
+async fn repeated_attempts_and_those_with_little_time_or_a_class_limit_wait_in_the_forager() {
+    let mut farm = busy("3").await;
+    let changes: [fn(&mut Assign); 4] = [
         |assign| assign.attempt_number = 2,
         |assign| assign.deadline_ms = Some(10_000),
         |assign| Arc::make_mut(&mut assign.work).timeout_ms = 10_000,
-        |assign| Arc::make_mut(&mut assign.work).tool = name("u"),
         |assign| Arc::make_mut(&mut assign.work).class = CostClass::Model,
     ];
     for change in changes {
@@ -96,4 +98,16 @@ async fn repeated_attempts_and_those_with_little_time_or_a_possible_limit_wait_i
         assert_eq!(farm.end().await, "cancelled");
     }
     assert!(is_launched(&mut farm, |_| {}).await);
+}
+
+#[tokio::test]
+async fn an_attempt_that_the_leader_marked_as_needing_a_slot_waits_in_the_forager() {
+    let mut farm = busy("3").await;
+    farm.session.send_extension(Extension::NeedsSlot(NeedsSlot { attempts: vec![attempt(farm.fence + 1)] })).await;
+    assert!(!is_launched(&mut farm, |_| {}).await);
+}
+
+#[tokio::test]
+async fn no_attempt_of_a_leader_that_cannot_mark_them_waits_in_the_keeper() {
+    assert!(!is_launched(&mut busy("2").await, |_| {}).await);
 }

@@ -69,6 +69,8 @@ struct Server {
     env: Env,
     backend: Backend,
     attempts: BTreeMap<AttemptRef, Attempt>,
+    /// How many of `attempts` have not ended.
+    open: usize,
     lease: Deadlines,
     launcher: Launcher,
     slot_queue: SlotQueue,
@@ -105,6 +107,7 @@ impl Server {
             env,
             backend,
             attempts: BTreeMap::new(),
+            open: 0,
             lease: Deadlines::PAST,
             slot_queue: SlotQueue::default(),
             pool: Pool::default(),
@@ -162,7 +165,7 @@ impl Server {
     }
 
     fn is_unneeded(&mut self) -> bool {
-        if self.is_shutting_down && !self.attempts.values().any(Attempt::is_running) {
+        if self.is_shutting_down && self.open == 0 {
             return true;
         }
         let is_needed = self.forager.is_some() || !self.attempts.is_empty();
@@ -281,6 +284,7 @@ impl Server {
         }
         let entry = Attempt::new(&start, &options, grace, self.lease, self.env.monotonic());
         self.attempts.insert(attempt, entry);
+        self.open += 1;
         if self.attempts.len() > MAX_ATTEMPTS {
             let reason = "the keeper holds too many attempts".to_owned();
             return self.report(attempt, Report::Ended(ExitReport::not_started(reason, None)));
@@ -299,8 +303,7 @@ impl Server {
         for attempt in self.slot_queue.take_overdue(self.env.monotonic()) {
             self.give_back(attempt);
         }
-        let open = self.attempts.values().filter(|entry| entry.is_running()).count();
-        while let Some((start, options)) = self.slot_queue.pop(open, self.pool.slots()) {
+        while let Some((start, options)) = self.slot_queue.pop(self.open, self.pool.slots()) {
             if self.lacks_lease(&start) {
                 self.give_back(start.attempt);
             } else {
@@ -393,12 +396,12 @@ impl Server {
     fn ended(&mut self, attempt: AttemptRef, ended: ExitReport) {
         let Some(entry) = self.attempts.get_mut(&attempt) else { return };
         let was_stopped = entry.stopper.schedule().is_stop_requested() || ended.stopped.is_some();
-        entry.ended = Some(ended);
+        self.open -= usize::from(entry.ended.replace(ended).is_none());
         let now = self.env.monotonic();
         // While enough attempts are queued, the longest delay leaves no slot idle.
         let has_backlog = self.slot_queue.len() > self.exit_batch.len();
         let took = if has_backlog { Duration::MAX } else { now.saturating_sub(entry.received_at) };
-        let is_urgent = was_stopped || !self.attempts.values().any(Attempt::is_running);
+        let is_urgent = was_stopped || self.open == 0;
         self.exit_batch.add(attempt, if is_urgent { Duration::ZERO } else { took }, now);
     }
 

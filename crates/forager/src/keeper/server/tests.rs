@@ -208,13 +208,15 @@ fn a_forager_of_an_earlier_release_receives_a_workers_reply_as_an_exit_status() 
 #[test]
 fn an_attempt_that_was_sent_ahead_needs_a_free_slot_and_the_lease_and_waits_for_a_bounded_time() {
     let ((mut server, clocks), second) = (server(), Duration::from_secs(1));
-    let [first, leased, stopped, unleased, overdue] =
-        [4, 5, 6, 7, 8].map(|it| AttemptRef { fence: Fence(it), ..attempt() });
+    let [first, leased, stopped, unleased, unguarded, overdue] =
+        [4, 5, 6, 7, 8, 9].map(|it| AttemptRef { fence: Fence(it), ..attempt() });
     server.handle_request(KeeperRequest::WorkerLimits(WorkerLimits { slots: 1, ..WorkerLimits::default() }));
     server.handle_request(lease(&server, second));
     server.handle_request(start_of(first, false));
-    for attempt in [leased, stopped, unleased, overdue] {
-        let KeeperRequest::Start(start) = start_of(attempt, true) else { panic!("it is a start") };
+    for attempt in [leased, stopped, unleased, unguarded, overdue] {
+        let KeeperRequest::Start(start) = start_of(attempt, ![unguarded, overdue].contains(&attempt)) else {
+            panic!("it is a start")
+        };
         let worker = Some(Box::new(WorkerCall { slot_wait: Some(2 * second), ..WorkerCall::default() }));
         server.start(start, StartOptions { worker, ..StartOptions::default() }, Span(60_000));
     }
@@ -230,7 +232,7 @@ fn an_attempt_that_was_sent_ahead_needs_a_free_slot_and_the_lease_and_waits_for_
     server.handle_request(KeeperRequest::Stop { attempt: stopped, grace_ms: 0, cause: StopCause::Cancelled });
     clocks.pass(second);
     finish(&mut server, leased);
-    assert_eq!(server.slot_queue.len(), 1);
+    assert_eq!(server.slot_queue.len(), 1, "the slot of a returned attempt goes to the next one");
     clocks.pass(second);
     server.dispatch();
     let end = |attempt| server.attempts[&attempt].ended.clone().map(|report| (report.exit, report.stopped));

@@ -53,9 +53,9 @@ async fn run(env: Env, data: PathBuf, exit_with: Option<ProcessMark>) -> Result<
     };
     let listener = Listener::open(&env, &dir)?;
     let server = Server::new(
-        env,
+        env.clone(),
         Backend::Programs(Directory {
-            work_dirs: WorkDirs::new(data.join(WORK_DIR)),
+            work_dirs: WorkDirs::new(env, data.join(WORK_DIR)),
             mark: reusable_sentry_mark(&data)?,
         }),
     );

@@ -47,8 +47,9 @@ impl Clocks {
 fn server() -> (Server, Clocks) {
     let clocks = Clocks::default();
     clocks.pass(Duration::from_hours(1));
-    let backend = Backend::Programs(Directory { work_dirs: WorkDirs::new("/nowhere".into()), mark: 2 });
-    (Server::new(Env::new(clocks.clone()), backend), clocks)
+    let env = Env::new(clocks.clone());
+    let backend = Backend::Programs(Directory { work_dirs: WorkDirs::new(env.clone(), "/nowhere".into()), mark: 2 });
+    (Server::new(env, backend), clocks)
 }
 
 fn attempt() -> AttemptRef {

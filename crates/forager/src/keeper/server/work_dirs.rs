@@ -8,7 +8,9 @@ use std::io;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::time::{Duration, Instant};
+use std::time::Duration;
+
+use antfarm_env::Env;
 
 use crate::remove_tree::remove_tree;
 
@@ -18,12 +20,15 @@ const MAX_FREE: usize = 256;
 /// The coarsest change time of any supported file system.
 const TIMESTAMP_RESOLUTION: Duration = Duration::from_secs(2);
 
+/// The same for file systems that store fractions of a second. The kernel's clock for them ticks at least every 10 ms.
+const FINE_TIMESTAMP_RESOLUTION: Duration = Duration::from_millis(100);
+
 /// The pool of working directories in a data directory. Clones share it.
-#[derive(Debug, Clone)]
+#[derive(Clone)]
 pub(super) struct WorkDirs(Arc<Inner>);
 
-#[derive(Debug)]
 struct Inner {
+    env: Env,
     parent: PathBuf,
     state: Mutex<State>,
 }
@@ -41,8 +46,9 @@ struct State {
 pub(super) struct WorkDir {
     path: PathBuf,
     created: Fingerprint,
-    created_at: Instant,
-    /// Whether it was empty after [`TIMESTAMP_RESOLUTION`], so that any later write shows in the fingerprint.
+    /// From this time on the monotonic clock, any write shows in the fingerprint.
+    settles_at: Duration,
+    /// Whether it was empty after that time.
     is_settled: bool,
 }
 
@@ -58,8 +64,8 @@ struct Fingerprint {
 
 impl WorkDirs {
     /// Creates a pool of working directories in `dir`. Directories that already exist there are never used.
-    pub(super) fn new(dir: PathBuf) -> Self {
-        Self(Arc::new(Inner { parent: dir, state: Mutex::default() }))
+    pub(super) fn new(env: Env, dir: PathBuf) -> Self {
+        Self(Arc::new(Inner { env, parent: dir, state: Mutex::default() }))
     }
 
     fn lock(&self) -> MutexGuard<'_, State> {
@@ -76,7 +82,7 @@ impl WorkDirs {
         loop {
             state.last += 1;
             let path = self.0.parent.join(state.last.to_string());
-            match WorkDir::create(path.clone()) {
+            match WorkDir::create(path.clone(), &self.0.env) {
                 Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {} // left by a previous keeper
                 created => {
                     return created
@@ -88,7 +94,7 @@ impl WorkDirs {
 
     /// Reuses or removes a directory once its attempt has no processes left.
     pub(super) async fn release(&self, mut dir: WorkDir) {
-        if dir.is_untouched() {
+        if dir.is_untouched(self.0.env.monotonic()) {
             let mut state = self.lock();
             if state.free.len() < MAX_FREE {
                 return state.free.push(dir);
@@ -108,10 +114,11 @@ impl WorkDirs {
 }
 
 impl WorkDir {
-    fn create(path: PathBuf) -> io::Result<Self> {
+    fn create(path: PathBuf, env: &Env) -> io::Result<Self> {
         fs::create_dir(&path)?;
         let created = Fingerprint::of(&fs::symlink_metadata(&path)?);
-        Ok(Self { path, created, created_at: Instant::now(), is_settled: false })
+        let resolution = if created.changed.1 == 0 { TIMESTAMP_RESOLUTION } else { FINE_TIMESTAMP_RESOLUTION };
+        Ok(Self { path, created, settles_at: env.monotonic() + resolution, is_settled: false })
     }
 
     pub(super) fn path(&self) -> &Path {
@@ -119,9 +126,9 @@ impl WorkDir {
     }
 
     /// Whether the directory is still empty, with the same inode, mode, owner and change time.
-    fn is_untouched(&mut self) -> bool {
-        let was_settled = std::mem::replace(&mut self.is_settled, self.created_at.elapsed() > TIMESTAMP_RESOLUTION);
-        let is_same = fs::symlink_metadata(&self.path).is_ok_and(|now| Fingerprint::of(&now) == self.created);
+    fn is_untouched(&mut self, now: Duration) -> bool {
+        let was_settled = std::mem::replace(&mut self.is_settled, now > self.settles_at);
+        let is_same = fs::symlink_metadata(&self.path).is_ok_and(|found| Fingerprint::of(&found) == self.created);
         // Also list the directory: the change time is coarse, so it can miss a write in the same clock tick as the
         // creation.
         is_same && (was_settled || fs::read_dir(&self.path).is_ok_and(|mut entries| entries.next().is_none()))
@@ -145,12 +152,18 @@ mod tests {
     use std::fs::Permissions;
     use std::os::unix::fs::{PermissionsExt, symlink};
 
+    use antfarm_env::SystemEnvironment;
+
     use super::*;
+
+    fn env() -> Env {
+        Env::new(SystemEnvironment::current())
+    }
 
     /// Whether a directory is reused after `touch`. Also checks that the next attempt's directory is empty and usable.
     async fn is_reused_after(touch: impl FnOnce(&Path)) -> bool {
         let parent = tempfile::tempdir().expect("a temporary directory");
-        let work_dirs = WorkDirs::new(parent.path().to_owned());
+        let work_dirs = WorkDirs::new(env(), parent.path().to_owned());
         let first = work_dirs.take().expect("it can be created");
         let path = first.path().to_owned();
         touch(&path);
@@ -186,23 +199,23 @@ mod tests {
         }
     }
 
-    #[test]
-    fn an_old_directory_is_listed_once_more_and_then_judged_by_its_change_time() {
+    #[tokio::test]
+    async fn an_old_directory_is_listed_once_more_and_then_judged_by_its_change_time() {
         let parent = tempfile::tempdir().expect("a temporary directory");
-        let mut dir = WorkDir::create(parent.path().join("1")).expect("it can be created");
+        let mut dir = WorkDir::create(parent.path().join("1"), &env()).expect("it can be created");
         fs::write(dir.path.join("file"), "left in the tick of the creation").expect("it can be written");
         dir.created = Fingerprint::of(&fs::metadata(&dir.path).expect("it exists"));
-        dir.created_at -= 2 * TIMESTAMP_RESOLUTION;
-        assert!(!dir.is_untouched() && dir.is_settled);
+        let later = dir.settles_at + TIMESTAMP_RESOLUTION;
+        assert!(!dir.is_untouched(later) && dir.is_settled);
         dir.created.changed.0 -= 1;
-        assert!(!dir.is_untouched());
+        assert!(!dir.is_untouched(later));
     }
 
     #[tokio::test]
     async fn cleanup_deletes_all_released_working_directories() {
         let parent = tempfile::tempdir().expect("a temporary directory");
         let left = || fs::read_dir(parent.path()).expect("it is a folder").count();
-        let work_dirs = WorkDirs::new(parent.path().to_owned());
+        let work_dirs = WorkDirs::new(env(), parent.path().to_owned());
         let [one, two] = [(); 2].map(|()| work_dirs.take().expect("it can be created"));
         work_dirs.release(one).await;
         work_dirs.release(two).await;
@@ -211,12 +224,12 @@ mod tests {
         assert_eq!(left(), 0);
     }
 
-    #[test]
-    fn directories_of_a_previous_keeper_are_not_reused() {
+    #[tokio::test]
+    async fn directories_of_a_previous_keeper_are_not_reused() {
         let parent = tempfile::tempdir().expect("a temporary directory");
         fs::create_dir_all(parent.path().join("1/old")).expect("it can be created");
         fs::write(parent.path().join("2"), "old").expect("it can be written");
-        let dir = WorkDirs::new(parent.path().to_owned()).take().expect("it can be created");
+        let dir = WorkDirs::new(env(), parent.path().to_owned()).take().expect("it can be created");
         assert_eq!(dir.path(), parent.path().join("3"));
     }
 }

@@ -126,20 +126,20 @@ impl Files {
     /// A persistent attempt's bundle goes into an archive instead, and it has a private directory only for inputs and
     /// outputs. Returns `None` if that leaves nothing to do.
     pub(crate) fn download(&mut self, mut files: TaskFiles, graph: &Name, is_persistent: bool) -> Option<Transfer> {
+        let is_ready = is_persistent && self.are_ready_for_worker(&files);
         let digest = files.bundle.filter(|_| is_persistent);
         let mut archive = digest.map(|digest| self.archives.reserve(&self.context.env, files.attempt, digest));
         if archive.take_if(|archive| archive.is_written()).is_some() {
             files.bundle = None;
         }
-        let needs_directory = !is_persistent || files.has_inputs || !files.outputs.is_empty();
-        let directory = needs_directory.then(|| self.directories.reserve(files.attempt));
-        (needs_directory || archive.is_some())
+        let directory = (!is_persistent || needs_directory(&files)).then(|| self.directories.reserve(files.attempt));
+        (!is_ready)
             .then(|| download::start(Arc::clone(&self.context), files, graph.clone(), Target { directory, archive }))
     }
 
     /// Whether [`download`](Self::download) has nothing to do for a persistent attempt.
     pub(crate) fn are_ready_for_worker(&self, files: &TaskFiles) -> bool {
-        !files.has_inputs && files.outputs.is_empty() && files.bundle.is_none_or(|digest| self.archives.has(digest))
+        !needs_directory(files) && files.bundle.is_none_or(|digest| self.archives.has(digest))
     }
 
     /// The bundle of a persistent attempt whose download has ended.
@@ -186,4 +186,9 @@ impl Files {
         self.directories.remove(self.archives.take_unused(0));
         self.directories.flush().await;
     }
+}
+
+/// Whether the attempt has inputs or outputs, which are exchanged through its private directory.
+pub(crate) fn needs_directory(files: &TaskFiles) -> bool {
+    files.has_inputs || !files.outputs.is_empty()
 }

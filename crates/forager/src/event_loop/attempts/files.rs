@@ -9,7 +9,7 @@ use crate::attempt::failure;
 use crate::event_loop::cluster::Cluster;
 use crate::event_loop::table::{AttemptState, Staged, Upload};
 use crate::executor::Tool;
-use crate::files::{DownloadFailure, Files, ProgramSuccess, WantedOutputs};
+use crate::files::{DownloadFailure, Files, ProgramSuccess, WantedOutputs, needs_directory};
 use crate::journal::Record;
 use crate::report::Report;
 
@@ -48,7 +48,7 @@ impl Attempts {
             ),
         };
         let files = self.task_files.take(&assign.attempt)?;
-        (files.has_inputs || !files.outputs.is_empty()).then(|| failure(FailureKind::NotStarted, message))
+        needs_directory(&files).then(|| failure(FailureKind::NotStarted, message))
     }
 
     /// Gives an attempt a slot, and starts the attempt or the download of its files.

@@ -16,9 +16,7 @@ mod workflows;
 pub(crate) use flows::FlowSetup;
 pub(crate) use graphs::{Timing, graph};
 pub(crate) use operator_context::OperatorContext;
-pub(crate) use programs::{
-    FILE_PROGRAMS, GRACE_MS, LIMITED_PROGRAMS, PROGRAMS, Program, SIZED_PROGRAMS, SUBMITTED_PROGRAMS,
-};
+pub(crate) use programs::{FILE_PROGRAMS, GRACE_MS, LIMITED_PROGRAMS, PROGRAMS, Program, SIZED_PROGRAMS};
 pub(crate) use request::request;
 pub(crate) use schedule_operator::ScheduleOperator;
 pub(crate) use submitted::{RequestOutcome, Submitted, verdict};

@@ -4,3 +4,4 @@ pub(crate) mod dev_cluster;
 pub(crate) mod fixtures;
 pub(crate) mod forking_program;
 mod harness;
+pub(crate) mod output;

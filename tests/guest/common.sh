@@ -8,6 +8,9 @@ trap '[ $? = 0 ] || journalctl --unit "antfarm-*" --lines 40 --output short-mono
 # Where programs record what they do. It outlasts a reboot.
 work=/srv/jobs
 
+# The forager's cgroup.
+unit=/sys/fs/cgroup/system.slice/antfarm-forager.service
+
 # The functions are called through `await` and `not` too, where `set -e` is off.
 not() { ! "$@"; }
 same() { [ "$1" = "$2" ] || { echo "found '$1' instead of '$2'" >&2; false; }; }
@@ -132,6 +135,9 @@ fails_with() {
   not timeout 120 antfarm --quiet graph wait "$1" > /dev/null 2>&1
   client node show "$1/a" | grep ^reason | tee /dev/stderr | grep "$2" > /dev/null
 }
+
+# Whether the only attempt with a cgroup is limited to half a CPU and 64 MiB.
+is_limited() { same "$(cat $unit/attempt-*/{cpu,memory}.max | xargs)" '50000 100000 67108864'; }
 
 # Outlasts a lease, so that a guarded program survives only if it is renewed.
 outlast_lease() { sleep 12; }

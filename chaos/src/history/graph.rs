@@ -4,8 +4,8 @@ use antfarm_model::{OnDeadline, Resources, WallTime};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 
+use crate::work::Program;
 use crate::work::files::output_directory;
-use crate::work::{FILE_PROGRAMS, PROGRAMS, SUBMITTED_PROGRAMS};
 
 /// A task graph.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -203,9 +203,7 @@ impl GraphSpec {
 
 /// A node that has the fields of the program's manifest.
 fn run_node(tool: &Tool, mode: RunMode) -> Value {
-    let program =
-        PROGRAMS.iter().chain(&FILE_PROGRAMS).chain(&SUBMITTED_PROGRAMS).find(|program| program.name == tool.name());
-    let mut node = program.expect("the tool is a program without limits").manifest();
+    let mut node = Program::named(tool.name()).expect("the tool is a program").manifest();
     node["run"] = tool.name().into();
     match mode {
         RunMode::PerAttempt => node["output"] = "json".into(),

@@ -14,7 +14,7 @@ use super::files::WorkingDirectory;
 use super::ledger::Ledger;
 use super::resources::grant;
 use crate::history::{Invocation, Line, LineKind};
-use crate::work::{FILE_PROGRAMS, LIMITED_PROGRAMS, PROGRAMS, SIZED_PROGRAMS, SUBMITTED_PROGRAMS};
+use crate::work::Program;
 
 /// The interval between `Tick` lines.
 const TICK: Duration = Duration::from_millis(100);
@@ -58,8 +58,7 @@ impl ProgramSimulator for Programs {
             // Use the last argument as the program's name, because a shell command is passed as its shell's last
             // argument.
             let name = call.command.last().map_or("", String::as_str);
-            let programs = PROGRAMS.iter().chain(&LIMITED_PROGRAMS).chain(&FILE_PROGRAMS).chain(&SIZED_PROGRAMS);
-            let Some(program) = programs.chain(&SUBMITTED_PROGRAMS).find(|program| program.name == name) else {
+            let Some(program) = Program::named(name) else {
                 return ProgramEnd { code: 127, output: String::new() };
             };
             let line = |event, exit| line(&call.environment, &forager, event, exit);

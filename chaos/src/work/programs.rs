@@ -44,9 +44,15 @@ pub(crate) const SIZED_PROGRAMS: [Program; 2] =
     [program("train", "cpu", "guarded", 3), program("infer", "io", "idempotent", 12)];
 
 /// The programs that are no declared tool, and that only nodes with `run` start.
-pub(crate) const SUBMITTED_PROGRAMS: [Program; 1] = [program("instant", "cpu", "guarded", 0)];
+const SUBMITTED_PROGRAMS: [Program; 1] = [program("instant", "cpu", "guarded", 0)];
 
 impl Program {
+    /// Looks up a program in all lists.
+    pub(crate) fn named(name: &str) -> Option<&'static Self> {
+        let lists: [&[Self]; 5] = [&PROGRAMS, &LIMITED_PROGRAMS, &FILE_PROGRAMS, &SIZED_PROGRAMS, &SUBMITTED_PROGRAMS];
+        lists.into_iter().flatten().find(|program| program.name == name)
+    }
+
     /// The tool's manifest as JSON.
     pub(crate) fn manifest(&self) -> Value {
         let mut manifest = json!({"cost_class": self.cost_class, "effects": self.effects, "retries": 20, "backoff": {"initial": "50ms", "max": "1s"}});

@@ -8,6 +8,7 @@ use super::limits::{WAIT_FOR_FILE, wait_for_running};
 use crate::commands::explain::wait_for_explanation;
 use crate::support::dev_cluster::Dev;
 use crate::support::fixtures::{SHORT_TIMEOUT, array};
+use crate::support::output::{wait_for_output, wait_for_text};
 
 const TOO_LARGE: &str = "nodes:
   a: {tool: fit, resources: {gpus: 9}}
@@ -21,24 +22,17 @@ fn a_foragers_capacity_holds_through_a_failover_and_is_shown_with_demand_and_usa
     let cluster = Cluster::spec().script("fit", WAIT_FOR_FILE).foragers(1).slots(8).forager_settings(settings).start();
     let manifest = "name = 'fit'\ncost_class = 'cpu'\nresources = {cpus = 1.5, memory = '256MiB'}";
     let _ = cluster.command(&["tool", "apply", "-"]).stdin(manifest).run().exits(0);
-    let shows = |arguments: &[&str], parts: &[&str]| {
-        wait_until(&format!("{parts:?}"), SHORT_TIMEOUT, || {
-            let text =
-                if arguments.is_empty() { cluster.get("/metrics")?.body } else { cluster.antfarm(arguments).stdout };
-            ensure!(parts.iter().all(|part| text.contains(part)), "{text}");
-            Ok(())
-        });
-    };
+    let exports = |parts: &[&str]| wait_for_text(parts, || Ok(cluster.get("/metrics")?.body));
     let gate = cluster.scratch().path("gate");
     cluster.submit(&array("g", "fit", 5, &json!(gate)));
     wait_for_running(&cluster, "g", 2);
     cluster.leader().kill();
     wait_for_explanation(&cluster, "g/each[4]", "no_free_resources");
-    shows(&["forager", "show", "forager-1"], &["3 of 4 cpus", "enforcement"]);
-    shows(
-        &[],
-        &["antfarm_resource_allocated{resource=\"cpus\"} 3\n", "antfarm_resource_waiting{resource=\"cpus\"} 4.5\n"],
-    );
+    wait_for_output(&cluster, &["forager", "show", "forager-1"], &["3 of 4 cpus", "enforcement"]);
+    exports(&[
+        "antfarm_resource_allocated{resource=\"cpus\"} 3\n",
+        "antfarm_resource_waiting{resource=\"cpus\"} 4.5\n",
+    ]);
 
     let schedule = format!("id: s\ncron: 0 0 29 2 *\ngraph:\n  {}", TOO_LARGE.replace('\n', "\n  "));
     for (command, text) in
@@ -53,13 +47,13 @@ fn a_foragers_capacity_holds_through_a_failover_and_is_shown_with_demand_and_usa
 
     std::fs::write(gate, "").expect("the file can be written");
     cluster.wait_for_success("g", SHORT_TIMEOUT);
-    shows(&["node", "show", "g/each[0]"], &["cpus=1.5, memory=256MiB", "peak memory", "MEMORY"]);
-    shows(&["tool", "show", "fit"], &["cpus=1.5, memory=256MiB", "requested CPUs"]);
+    wait_for_output(&cluster, &["node", "show", "g/each[0]"], &["cpus=1.5, memory=256MiB", "peak memory", "MEMORY"]);
+    wait_for_output(&cluster, &["tool", "show", "fit"], &["cpus=1.5, memory=256MiB", "requested CPUs"]);
     let node = cluster.antfarm(&["node", "show", "g/each", "--json"]).exits(0).json();
     assert!(node["resources"]["used"]["attempts"].as_u64() >= Some(5), "{node}");
     let series = ["cpu_seconds_total", "requested_cpu_seconds_total", "out_of_memory_total", "peak_memory_bytes"];
-    shows(&[], &series.map(|name| format!("antfarm_tool_{name}{{tool=\"fit\"}}")).each_ref().map(String::as_str));
-    shows(&[], &["antfarm_tool_requested_memory_bytes{tool=\"fit\"} 268435456\n"]);
+    exports(&series.map(|name| format!("antfarm_tool_{name}{{tool=\"fit\"}}")).each_ref().map(String::as_str));
+    exports(&["antfarm_tool_requested_memory_bytes{tool=\"fit\"} 268435456\n"]);
 }
 
 #[test]

@@ -6,6 +6,7 @@ use serde_json::{Value, json};
 
 use crate::operations::two_builds::V0_1_1;
 use crate::support::fixtures::GRAPH_TIMEOUT;
+use crate::support::output::wait_for_output;
 
 const MANUAL: &str = include_str!("../../../docs/workers.md");
 
@@ -100,17 +101,11 @@ fn prefetched_attempts_have_their_own_variables_and_a_worker_takes_arguments_ove
 #[test]
 fn explain_metrics_and_forager_show_follow_workers_across_a_failover_and_a_restart() {
     let cluster = Cluster::spec().foragers(1).forager_settings("allow_shell = true").start();
-    let shows = |command: &[&str], text: &str| {
-        wait_until(text, GRAPH_TIMEOUT, || {
-            let shown = cluster.antfarm(command).stdout;
-            ensure!(shown.contains(text), "{shown}");
-            Ok(())
-        });
-    };
+    let shows = |command: &[&str], text: &str| wait_for_output(&cluster, command, &[text]);
     let counts_one = |series: &str| {
         wait_until(series, GRAPH_TIMEOUT, || {
-            let page = cluster.leader().http().get("/metrics")?.body;
-            ensure!(page.contains(&format!("{series} 1\n")), "{page}");
+            let value = cluster.leader().metric(series)?;
+            ensure!((value - 1.0).abs() < f64::EPSILON, "{value}");
             Ok(())
         });
     };

@@ -2,8 +2,6 @@
 # shellcheck disable=SC2016 # the programs expand their own variables
 # The kernel limits attempts with a request, the unit limits the others, and programs outlive their forager in cgroups.
 
-unit=/sys/fs/cgroup/system.slice/antfarm-forager.service
-
 check() {
   deploy current
   hold neighbor 'resources: {cpus: 0.5, memory: 64MiB}'
@@ -34,8 +32,6 @@ check() {
   systemctl restart antfarm-forager
   runs 'grep attempt- /proc/self/cgroup' 'resources: {cpus: 1}'
 }
-
-is_limited() { same "$(cat $unit/attempt-*/{cpu,memory}.max | xargs)" '50000 100000 67108864'; }
 
 # Only cgroup.kill reaches a process of root that does not descend from the sentry.
 kills_other_users() {

@@ -1,8 +1,6 @@
 # shellcheck shell=bash
 # A persistent worker keeps its cgroup and its limits between attempts, also while its forager restarts.
 
-unit=/sys/fs/cgroup/system.slice/antfarm-forager.service
-
 check() {
   deploy current
   install -m 755 /dev/stdin /srv/jobs/worker << 'END'
@@ -31,5 +29,3 @@ END
   runs 'exec /srv/jobs/worker' "$options, args: 'true'"
   same "$(wc -l < /srv/jobs/starts)" 2
 }
-
-is_limited() { same "$(cat $unit/attempt-*/{cpu,memory}.max | xargs)" '50000 100000 67108864'; }

@@ -8,6 +8,7 @@ use antfarm_env::Env;
 use antfarm_model::{Name, ProtocolLevel, TokenSecret};
 use antfarm_planted::{Bug, planted};
 use antfarm_protocol::{Extension, Goodbye};
+use futures_util::future::OptionFuture;
 use tokio::sync::{Notify, mpsc, oneshot, watch};
 
 use crate::config::QueenAddress;
@@ -22,6 +23,10 @@ const MIN_BACKOFF: Duration = Duration::from_millis(50);
 
 /// The maximum reconnect delay.
 const MAX_BACKOFF: Duration = Duration::from_secs(2);
+
+/// The shortest pause after a session. A killed queen still accepts connections for a moment, and a TLS handshake with
+/// it would take CPU time during the election.
+const REDIAL_PAUSE: Duration = Duration::from_millis(25);
 
 /// The timeout for opening a connection, including its handshake.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
@@ -133,12 +138,14 @@ impl Connector {
 async fn reconnect_forever(address: &QueenAddress, context: &Context) {
     let mut backoff = MIN_BACKOFF;
     loop {
+        let mut pause = None;
         match tokio::time::timeout(CONNECT_TIMEOUT, connect_overlapping(address, context)).await {
             Ok(Ok(mut connection)) => {
                 let session = OpenSession::new(address, context);
                 while let Some(replacement) = serve(connection, address, context).await {
                     connection = replacement;
                 }
+                pause = Some(tokio::time::sleep(REDIAL_PAUSE));
                 if session.close() {
                     backoff = MIN_BACKOFF;
                 } else {
@@ -154,6 +161,7 @@ async fn reconnect_forever(address: &QueenAddress, context: &Context) {
         let jitter = if planted(Bug::NoJitter) { backoff / 2 } else { context.env.jitter(backoff / 2) };
         // `retry_now` can cut this wait short, but does not reset the backoff.
         let _ = tokio::time::timeout(backoff / 2 + jitter, context.retry_now.notified()).await;
+        OptionFuture::from(pause).await;
         backoff = (backoff * 2).min(MAX_BACKOFF);
     }
 }

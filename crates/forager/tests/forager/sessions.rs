@@ -145,3 +145,14 @@ async fn a_forager_connects_to_an_announced_leader_at_once_despite_backoff() {
     leader.hello().await;
     assert!(asked.elapsed() < AT_ONCE, "it waited for {:?}", asked.elapsed());
 }
+
+#[tokio::test]
+async fn a_leader_whose_session_has_closed_is_not_redialed_at_once() {
+    let (fixture, mut queen) = (Fixture::new(), Queen::new(1).await);
+    let _forager = start(fixture.config(&[&queen])).await;
+    let (session, _) = queen.lead(3).await;
+    let closed_at = tokio::time::Instant::now();
+    drop(session);
+    queen.accept().await;
+    assert!(closed_at.elapsed().as_millis() >= 25);
+}

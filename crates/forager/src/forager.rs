@@ -231,6 +231,12 @@ impl ForagerHandle {
         self.probes.notified().await;
     }
 
+    /// Returns when the forager has exited. Unlike a wait on [`watch`](Self::watch), it is not woken by each attempt.
+    #[doc(hidden)]
+    pub async fn stopped(&self) {
+        self.shutdown_requests.closed().await;
+    }
+
     /// The current status.
     pub fn status(&self) -> Status {
         self.status.borrow().clone()

@@ -1,5 +1,7 @@
 //! The final report of an attempt, which the forager resends until a leader confirms it.
 
+use std::sync::Arc;
+
 use antfarm_model::{Outputs, ResourceUsage};
 use antfarm_protocol::{
     AttemptRef, Cancelled, Codec, ForagerMessage, Frame, LARGEST_FRAME_BYTES, Outcome, Reject, RejectReason, Returned,
@@ -12,8 +14,8 @@ use crate::files::ProgramSuccess;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Report {
     attempt: AttemptRef,
-    /// Boxed, so that it does not enlarge the other journal records.
-    message: Box<ForagerMessage>,
+    /// Shared by the attempt table and the journal.
+    message: Arc<ForagerMessage>,
     /// Whether the attempt succeeded, and its result was changed by masking a secret.
     masked: bool,
     /// The files that a successful attempt has stored.
@@ -24,7 +26,7 @@ pub(crate) struct Report {
 
 impl Report {
     fn new(attempt: AttemptRef, message: ForagerMessage) -> Self {
-        Self { attempt, message: Box::new(message), masked: false, outputs: None, usage: None }
+        Self { attempt, message: Arc::new(message), masked: false, outputs: None, usage: None }
     }
 
     /// The report of an attempt that ran and ended with `outcome`.

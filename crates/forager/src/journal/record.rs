@@ -11,7 +11,7 @@ use antfarm_model::{
     Outputs, ResourceUsage,
 };
 use antfarm_protocol::{AttemptRef, JsonText, MAX_ATTEMPTS, wire_enum};
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Serialize, Serializer};
 
 use crate::files::{ProgramSuccess, WantedOutputs};
 use crate::journal::Registration;
@@ -78,12 +78,23 @@ enum RecordV1 {
     Registered { incarnation: u64, boot_id: Arc<str> },
     Started { attempt: AttemptV1, mark: u64, class: ClassV1, effects: EffectsV1 },
     Process { attempt: AttemptV1, id: u32, started_ticks: u64 },
-    Ended { report: Vec<u8> },
+    Ended { report: Bytes },
     Confirmed { attempts: Vec<AttemptV1> },
     // Versions up to 0.1.1 cannot read the remaining variants. Only attempts with outputs write them.
     Outputs { attempt: AttemptV1, namespace: [u64; 2], patterns: String },
     Succeeded { attempt: AttemptV1, success: SuccessV1 },
     Stored { attempt: AttemptV1, success: SuccessV1, namespace: [u64; 2], listing: [u8; 32], files: u32, bytes: u64 },
+}
+
+/// Has the encoding of a `Vec<u8>`, but is written in one piece instead of byte by byte.
+#[derive(Deserialize)]
+#[serde(transparent)]
+struct Bytes(Vec<u8>);
+
+impl Serialize for Bytes {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.serialize_bytes(&self.0)
+    }
 }
 
 /// Adds a record to a batch.
@@ -141,7 +152,7 @@ fn encode_reports(reports: &[Report], batch: &mut Vec<u8>) {
             if first.is_masked() {
                 encode(&MASKED, batch);
             }
-            batch.extend_from_slice(&antfarm_binary::encode(&RecordV1::Ended { report }));
+            batch.extend_from_slice(&antfarm_binary::encode(&RecordV1::Ended { report: Bytes(report) }));
         }
     }
 }
@@ -170,7 +181,7 @@ pub(crate) fn decode(batch: &[u8]) -> Option<Vec<Record>> {
             RecordV1::Process { attempt, id, started_ticks } => {
                 Record::Process { attempt: from_stored(attempt), process: ProcessMark { id, started_ticks } }
             }
-            RecordV1::Ended { report } => {
+            RecordV1::Ended { report: Bytes(report) } => {
                 let reports = Report::decode(&report)?;
                 ends += reports.len();
                 if ends > MAX_REPORTS {

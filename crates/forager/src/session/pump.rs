@@ -151,8 +151,9 @@ async fn send(
                 Frame::Binary(bytes) => Message::Binary(bytes.into()),
                 Frame::Text(text) => Message::Text(text.into()),
             };
-            sink.send(message).await?;
+            sink.feed(message).await?;
         }
+        sink.flush().await?;
         watchdog.end_write();
     }
     let goodbye = context.goodbye.get().cloned().map(Extension::Goodbye).filter(|goodbye| goodbye.since() <= level);

@@ -25,6 +25,9 @@ const PATH: &str = "/v1/forager";
 /// The capacity of the WebSocket's write buffer beyond one maximum-size frame.
 const WRITE_BUFFER_BYTES: usize = 128 << 10;
 
+/// Frames that are sent together share a write, up to this size.
+const JOINED_WRITE_BYTES: usize = 16 << 10;
+
 /// The read size. It is small because each read first zeroes this many bytes, however few arrive.
 const READ_BUFFER_BYTES: usize = 16 << 10;
 
@@ -85,7 +88,7 @@ pub(super) async fn connect(address: &QueenAddress, context: &Context) -> Result
         .max_message_size(Some(frame_bytes))
         .max_frame_size(Some(frame_bytes))
         .read_buffer_size(READ_BUFFER_BYTES)
-        .write_buffer_size(0)
+        .write_buffer_size(JOINED_WRITE_BYTES)
         .max_write_buffer_size(frame_bytes + WRITE_BUFFER_BYTES);
     let (socket, response) = client_async_with_config(request, stream, Some(config)).await?;
     let level = context.level.negotiate(response.headers().get(headers::LEVEL).and_then(|level| level.to_str().ok()));

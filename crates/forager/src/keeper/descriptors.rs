@@ -33,29 +33,22 @@ pub(super) fn send_with(socket: impl AsFd, frame: &[u8], streams: &Streams) -> i
     Ok(sendmsg(socket, &[IoSlice::new(frame)], &mut ancillary, SendFlags::NOSIGNAL)?)
 }
 
-/// A sentry's end of its connection to the keeper.
+/// A sentry's end of its connection to the keeper. Reads do not block.
 pub(super) struct Control {
     stream: UnixStream,
     /// The received descriptors, in order.
     received_descriptors: VecDeque<OwnedFd>,
-    /// Controls whether reads block.
-    flags: RecvFlags,
 }
 
 impl Control {
     pub(super) fn new(stream: UnixStream) -> Self {
-        Self { stream, received_descriptors: VecDeque::new(), flags: RecvFlags::CMSG_CLOEXEC }
+        Self { stream, received_descriptors: VecDeque::new() }
     }
 
     /// Takes the descriptors that arrived with the last frame.
     pub(super) fn descriptors(&mut self) -> Option<Streams> {
         let mut received = self.received_descriptors.drain(..);
         Some(Streams { stdout: received.next()?, stderr: received.next()?, stdin: received.next() })
-    }
-
-    /// Switches between blocking and non-blocking reads.
-    pub(super) fn set_blocking(&mut self, is_blocking: bool) {
-        self.flags.set(RecvFlags::DONTWAIT, !is_blocking);
     }
 
     pub(super) fn write_all(&mut self, bytes: &[u8]) -> io::Result<()> {
@@ -67,7 +60,12 @@ impl Read for Control {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         let mut space = [MaybeUninit::uninit(); rustix::cmsg_space!(ScmRights(DESCRIPTORS))];
         let mut ancillary = RecvAncillaryBuffer::new(&mut space);
-        let received = recvmsg(&self.stream, &mut [IoSliceMut::new(buffer)], &mut ancillary, self.flags)?;
+        let received = recvmsg(
+            &self.stream,
+            &mut [IoSliceMut::new(buffer)],
+            &mut ancillary,
+            RecvFlags::CMSG_CLOEXEC | RecvFlags::DONTWAIT,
+        )?;
         for message in ancillary.drain() {
             if let RecvAncillaryMessage::ScmRights(descriptors) = message {
                 self.received_descriptors.extend(descriptors);

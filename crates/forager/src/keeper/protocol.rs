@@ -169,7 +169,7 @@ pub(crate) enum SentryRequest {
     Start {
         /// The program and its arguments.
         command: Vec<String>,
-        /// The program's complete environment.
+        /// The variables that are added to the base environment.
         environment: Environment,
         /// The working directory.
         dir: PathBuf,
@@ -184,6 +184,8 @@ pub(crate) enum SentryRequest {
     Deadlines(Deadlines),
     /// Names the cgroup for the program of the `Start` that follows.
     Group(AttemptGroup),
+    /// Sets the base environment of all later programs.
+    Environment(Environment),
 }
 
 /// A message from a sentry to its keeper.

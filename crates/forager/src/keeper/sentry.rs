@@ -6,7 +6,9 @@
 mod oom;
 mod program;
 mod reap;
+mod spawner;
 mod timer;
+mod variables;
 
 use std::io;
 use std::os::fd::{AsFd, OwnedFd};
@@ -27,6 +29,7 @@ use crate::process::{Backoff, ProcessMark, kill_descendants, open_files};
 use oom::OomScore;
 use program::Program;
 use reap::Children;
+use spawner::Spawner;
 use timer::Timer;
 
 /// The longest interval between checks for a machine suspension and for orphaned processes to reap.
@@ -50,23 +53,23 @@ pub fn run_sentry() -> io::Result<()> {
     let timer = Timer::new()?;
     let setup = become_subreaper();
     let oom_score = OomScore::open();
+    let mut spawner = Spawner::new()?;
     // The loop ends when the keeper exits or closes the connection.
-    while let Some((program, guarded, deadlines)) = next(&mut control, &mut frames)? {
-        control.set_blocking(false);
+    while let Some((program, guarded, deadlines)) = next(&mut control, &mut frames, &mut spawner)? {
         // A program starts in its parent's cgroup, so the sentry enters the attempt's group for the start.
         let group = program.group.clone();
         let home = group.as_ref().map(AttemptGroup::enter).transpose().map_err(|error| error.to_string());
         let began = SystemClocks::boot_time();
         let stopped = began >= deadlines.stop_at;
-        let spawned = if stopped {
+        let started = if stopped {
             Err("the lease expired before the program started".to_owned())
         } else {
-            home.clone().and(setup.clone()).and_then(|()| oom_score.raised(|| program.spawn()))
+            home.clone().and(setup.clone()).and_then(|()| oom_score.raised(|| program.spawn(&spawner)))
         };
         if let Ok(Some(home)) = home {
             cgroup::enter(&home)?;
         }
-        let report = match spawned {
+        let report = match started {
             Ok(program) => {
                 let (control, frames, timer) = (&mut control, &mut frames, &timer);
                 let suspension = Suspension::since(SystemClocks::boot_time(), SystemClocks::monotonic());
@@ -86,7 +89,6 @@ pub fn run_sentry() -> io::Result<()> {
             }
             Err(message) => SentryEvent::Ended { exit: Exit::NotStarted(message), stopped },
         };
-        control.set_blocking(true);
         send(&mut control, &report)?;
     }
     Ok(())
@@ -102,7 +104,11 @@ fn become_subreaper() -> Result<(), String> {
 
 /// Reads the next start request, and returns the program, whether it is guarded, and its deadlines. Late deadline
 /// updates for the previous program are ignored.
-fn next(control: &mut Control, frames: &mut FrameBuffer) -> io::Result<Option<(Program, bool, Deadlines)>> {
+fn next(
+    control: &mut Control,
+    frames: &mut FrameBuffer,
+    spawner: &mut Spawner,
+) -> io::Result<Option<(Program, bool, Deadlines)>> {
     let mut group = None;
     loop {
         match frames.next().map_err(io::Error::other)? {
@@ -112,8 +118,16 @@ fn next(control: &mut Control, frames: &mut FrameBuffer) -> io::Result<Option<(P
             }
             Some(SentryRequest::Deadlines(_)) => {}
             Some(SentryRequest::Group(next)) => group = Some(next),
-            None if frames.fill(control)? => {}
-            None => return Ok(None),
+            Some(SentryRequest::Environment(base)) => spawner.set_base_environment(base),
+            None => {
+                // A blocking read would also wake up when the keeper reads the last report.
+                let _ = poll(&mut [PollFd::new(&*control, PollFlags::IN)], None);
+                match frames.fill(control) {
+                    Ok(false) => return Ok(None),
+                    Err(error) if error.kind() != io::ErrorKind::WouldBlock => return Err(error),
+                    Ok(true) | Err(_) => {}
+                }
+            }
         }
     }
 }
@@ -151,13 +165,12 @@ impl Supervisor<'_> {
         if !children.program_has_ended() {
             self.signal_group(Signal::KILL);
         }
-        let own = getpid().as_raw_nonzero().get().cast_unsigned();
         let mut backoff = Backoff::new();
         while !children.reap() {
             if let Some(group) = group {
                 group.kill();
             }
-            let _ = kill_descendants(own); // only `reap` ends this loop, so a failure is retried
+            let _ = kill_descendants(std::process::id()); // only `reap` ends this loop, so a failure is retried
             let _ = poll(&mut [], Some(&timespec(backoff.next()))); // a signal only shortens the sleep
         }
         let usage = children.usage(SystemClocks::boot_time().saturating_sub(began));
@@ -227,7 +240,9 @@ impl Supervisor<'_> {
                 Ok(Some(SentryRequest::Deadlines(deadlines))) => {
                     self.deadlines = if self.stopped { self.deadlines.earliest(deadlines) } else { deadlines }
                 }
-                Ok(Some(SentryRequest::Start { .. } | SentryRequest::Group(_)) | None) => return,
+                Ok(
+                    Some(SentryRequest::Start { .. } | SentryRequest::Group(_) | SentryRequest::Environment(_)) | None,
+                ) => return,
                 Err(_) => return self.deadlines = Deadlines::PAST,
             }
         }

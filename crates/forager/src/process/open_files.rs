@@ -15,7 +15,7 @@ use crate::process::proc_files::malformed;
 /// Passes the original soft limit from the keeper to a sentry.
 const VARIABLE: &str = "ANTFARM_OPEN_FILES";
 
-/// The descriptors that one slot needs: both ends of two pipes while a program starts, plus a socket and a pidfd each
+/// The descriptors that one slot needs: both ends of two pipes while a program runs, plus a socket and a pidfd each
 /// for its sentry and for an idle sentry.
 const PER_SLOT: u64 = 8;
 

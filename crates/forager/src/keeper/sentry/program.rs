@@ -1,17 +1,15 @@
 //! Spawns the program of an attempt.
 
-use std::ffi::{CString, OsString};
+use std::env::set_current_dir;
 use std::fs::File;
 use std::io;
-use std::os::unix::ffi::OsStringExt;
 use std::os::unix::fs::FileExt;
-use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
-use std::process::Command;
 
 use rustix::fs::{MemfdFlags, memfd_create};
 use rustix::process::Pid;
 
+use super::spawner::Spawner;
 use crate::cgroup::AttemptGroup;
 use crate::keeper::descriptors::Streams;
 use crate::keeper::protocol::Environment;
@@ -20,6 +18,7 @@ use crate::keeper::protocol::Environment;
 pub(super) struct Program {
     pub(super) command: Vec<String>,
     pub(super) environment: Environment,
+    /// An absolute path.
     pub(super) dir: PathBuf,
     pub(super) input: String,
     pub(super) pipes: Streams,
@@ -28,20 +27,16 @@ pub(super) struct Program {
 
 impl Program {
     /// Spawns the program as a process group leader, and closes the sentry's pipe ends. The error is for the user.
-    pub(super) fn spawn(self) -> Result<Pid, String> {
-        let Some((path, arguments)) = self.command.split_first() else { return Err("the command is empty".into()) };
+    pub(super) fn spawn(self, spawner: &Spawner) -> Result<Pid, String> {
+        let Some(path) = self.command.first() else { return Err("the command is empty".into()) };
         let Streams { stdin, stdout, stderr } = self.pipes;
         let input = stdin.map_or_else(|| memory_file(&self.input), |pipe| Ok(pipe.into()));
         let input = input.map_err(|error| format!("cannot prepare the program's input: {error}"))?;
-        let text = |text: CString| OsString::from_vec(text.into_bytes());
-        let environment = self.environment.into_iter().map(|(name, value)| (text(name), text(value)));
-        let mut program = Command::new(path);
-        program.args(arguments).current_dir(&self.dir).process_group(0).env_clear().envs(environment);
-        program.stdin(input).stdout(stdout).stderr(stderr);
-        let child = program.spawn().map_err(|error| describe_spawn_error(path, &self.dir, &error))?;
-        let pid = i32::try_from(child.id()).ok().and_then(Pid::from_raw);
-        // The `Child` is not needed, because the sentry reaps all its children with `wait`.
-        pid.ok_or_else(|| "the program has an invalid process id".into())
+        let streams = [input.into(), stdout, stderr];
+        let pid = set_current_dir(&self.dir).and_then(|()| spawner.spawn(&self.command, self.environment, &streams));
+        // Staying would only keep the directory's file system busy.
+        let _ = set_current_dir("/");
+        pid.map_err(|error| describe_spawn_error(path, &self.dir, &error))
     }
 }
 

@@ -4,6 +4,7 @@ mod kill_deadline;
 mod mask;
 mod meter;
 mod pipes;
+mod sentry_socket;
 mod worker;
 
 use std::convert::Infallible;
@@ -18,9 +19,6 @@ use std::time::Duration;
 use antfarm_env::Env;
 use antfarm_model::{OutputFormat, ResourceUsage};
 use antfarm_protocol::AttemptRef;
-use tokio::io::{AsyncWriteExt, Interest};
-use tokio::net::UnixStream;
-use tokio::net::unix::{ReadHalf, WriteHalf};
 use tokio::process::Child;
 use tokio::sync::{mpsc, oneshot, watch};
 
@@ -30,14 +28,16 @@ use super::stop::StopSchedule;
 use super::work_dirs::WorkDirs;
 use crate::attempt::{Exit, ExitReport, Log, SIGKILL, Start, StartOptions};
 use crate::cgroup::AttemptGroup;
+use crate::keeper::Deadlines;
 use crate::keeper::command::{SentryMark, sentry};
-use crate::keeper::descriptors::{Streams, send_with};
-use crate::keeper::frame::{encode, read};
+use crate::keeper::descriptors::Streams;
+use crate::keeper::frame::FrameBuffer;
 use crate::keeper::protocol::{Environment, SentryEvent, SentryRequest};
 use crate::process::ProcessMark;
 use mask::{Secrets, StreamEnd};
 use meter::Meter;
 use pipes::{Captured, Output, Pipes};
+use sentry_socket::SentrySocket;
 pub(super) use worker::{WorkerEvent, supervise_worker};
 
 /// The limit on captured standard output, whatever the forager requests, so that it fits into a frame.
@@ -88,7 +88,9 @@ pub(super) type Work = (Start, Context);
 struct Sentry {
     child: Child,
     id: u32,
-    control: UnixStream,
+    control: SentrySocket,
+    /// The base environment that the sentry has received.
+    environment: Arc<Environment>,
     /// Whether a message is only partly written, in which case the connection cannot carry another message.
     has_partial_request: bool,
 }
@@ -158,7 +160,9 @@ async fn run(start: Start, context: &Context, dir: &Path, sentry: Option<Sentry>
     let meter = Meter::new(context);
     let watch = async {
         let is_shared = !matches!(context.mark, SentryMark::Attempt(_)) && start.input.len() <= MAX_REUSED_INPUT_BYTES;
-        let last = watch(&mut sentry, ends, start, dir, context, &meter).await;
+        // While these ends are open, the program's exit does not wake the keeper ahead of the sentry's report.
+        let last = watch(&mut sentry, &ends, start, dir, context, &meter).await;
+        drop(ends);
         if last.is_none() {
             context.group.iter().for_each(AttemptGroup::kill);
         }
@@ -215,102 +219,86 @@ fn secrets_of(start: &Start, context: &Context) -> Secrets {
 
 /// Starts a sentry.
 fn spawn(context: &Context, dir: &Path) -> io::Result<Sentry> {
-    let (ours, theirs) = std::os::unix::net::UnixStream::pair()?;
-    ours.set_nonblocking(true)?;
-    let control = UnixStream::from_std(ours)?;
+    let (control, theirs) = SentrySocket::pair()?;
     let mut command = sentry(dir, context.mark);
     command.stdin(OwnedFd::from(theirs)).stdout(Stdio::null()).stderr(Stdio::null());
     // The command owns the sentry's end of the socket, and closes it when this function returns.
     let child = command.spawn()?;
     let id = child.id().unwrap_or_default();
     context.sentries.add(id);
-    Ok(Sentry { child, id, control, has_partial_request: false })
+    Ok(Sentry { child, id, control, environment: Arc::default(), has_partial_request: false })
 }
 
 /// Sends the sentry its program and deadlines, waits for its final report, and enforces the kill deadline if the sentry
 /// does not. Returns `None` if the sentry exits without a report.
 async fn watch(
     sentry: &mut Sentry,
-    pipes: Streams,
+    pipes: impl std::borrow::Borrow<Streams>,
     start: Start,
     dir: &Path,
     context: &Context,
     meter: &Meter<'_>,
 ) -> Option<FinalReport> {
-    let (reader, writer) = sentry.control.split();
+    let Sentry { control, environment, has_partial_request, .. } = sentry;
+    let (control, attempt) = (&*control, start.attempt);
+    // `receive` detects a dead sentry.
+    let send = async {
+        let mut deadlines = context.deadlines.clone();
+        let request = start_request(start, dir, context, deadlines.borrow_and_update().deadlines());
+        if send_context(control, environment, context).await.is_ok() && control.send_start(request, pipes).await.is_ok()
+        {
+            while !*has_partial_request && deadlines.changed().await.is_ok() {
+                let request = SentryRequest::Deadlines(deadlines.borrow_and_update().deadlines());
+                *has_partial_request = true;
+                *has_partial_request = control.send(request).await.is_err();
+            }
+        }
+        std::future::pending::<Infallible>().await
+    };
     tokio::select! {
-        last = receive(reader, start.attempt, context) => last,
-        never = send((writer, &mut sentry.has_partial_request), pipes, start, dir, context) => match never {},
+        biased;
+        last = receive(control, attempt, context) => last,
+        never = send => match never {},
         never = kill_deadline::enforce(sentry.id, context) => match never {},
         never = meter.watch(sentry.id) => match never {},
     }
 }
 
-async fn receive(mut control: ReadHalf<'_>, attempt: AttemptRef, context: &Context) -> Option<FinalReport> {
+async fn receive(control: &SentrySocket, attempt: AttemptRef, context: &Context) -> Option<FinalReport> {
+    let mut frames = FrameBuffer::default();
     loop {
-        match read(&mut control).await {
-            Ok(Some(SentryEvent::Started(program))) => {
+        match control.receive(&mut frames).await? {
+            SentryEvent::Started(program) => {
                 let _ = context.reports.send((attempt, Report::Started(program))).await;
             }
-            Ok(Some(SentryEvent::Ended { exit, stopped })) => return Some(FinalReport { exit, stopped, usage: None }),
-            Ok(Some(SentryEvent::Reaped { exit, stopped, usage })) => {
+            SentryEvent::Ended { exit, stopped } => return Some(FinalReport { exit, stopped, usage: None }),
+            SentryEvent::Reaped { exit, stopped, usage } => {
                 return Some(FinalReport { exit, stopped, usage: Some(usage) });
             }
-            Ok(None) | Err(_) => return None,
         }
     }
 }
 
-/// Sends the start message, then each change of the deadlines. Never returns; `receive` detects a dead sentry.
-async fn send(
-    (mut control, has_partial_request): (WriteHalf<'_>, &mut bool),
-    pipes: Streams,
-    start: Start,
-    dir: &Path,
-    context: &Context,
-) -> Infallible {
-    let mut deadlines = context.deadlines.clone();
+/// Sends what precedes a start: the base environment, unless it is the `known` one, and the cgroup.
+async fn send_context(control: &SentrySocket, known: &mut Arc<Environment>, context: &Context) -> io::Result<()> {
+    if !Arc::ptr_eq(known, &context.environment) {
+        control.send(SentryRequest::Environment(context.environment.to_vec())).await?;
+        *known = Arc::clone(&context.environment);
+    }
+    match &context.group {
+        Some(group) => control.send(SentryRequest::Group(group.clone())).await,
+        None => Ok(()),
+    }
+}
+
+fn start_request(start: Start, dir: &Path, context: &Context, deadlines: Deadlines) -> SentryRequest {
+    let Start { command, environment, input, guarded, .. } = start;
     // No variable is dropped here, because the forager's names and values contain no NUL.
-    let own = start.environment.into_iter();
-    let own = own.filter_map(|(name, value)| Some((CString::new(name).ok()?, CString::new(value).ok()?)));
-    let first = SentryRequest::Start {
-        command: start.command,
-        environment: context.environment.iter().cloned().chain(own).collect(),
-        dir: context.options.cwd.as_deref().unwrap_or(dir).to_owned(),
-        input: start.input,
-        guarded: start.guarded,
-        deadlines: deadlines.borrow_and_update().deadlines(),
-    };
-    if send_start(&mut control, pipes, first, context.group.as_ref()).await.is_ok() {
-        while deadlines.changed().await.is_ok() {
-            let request = SentryRequest::Deadlines(deadlines.borrow_and_update().deadlines());
-            let Ok(frame) = encode(&request) else { break };
-            *has_partial_request = true;
-            if control.write_all(&frame).await.is_err() {
-                break;
-            }
-            *has_partial_request = false;
-        }
-    }
-    std::future::pending().await
-}
-
-/// Sends the start message with the program's ends of the pipes, and closes the keeper's copies of them.
-async fn send_start(
-    control: &mut WriteHalf<'_>,
-    pipes: Streams,
-    first: SentryRequest,
-    group: Option<&AttemptGroup>,
-) -> io::Result<()> {
-    if let Some(group) = group {
-        control.write_all(&encode(&SentryRequest::Group(group.clone())).map_err(io::Error::other)?).await?;
-    }
-    let frame = encode(&first).map_err(io::Error::other)?;
-    drop(first);
-    let socket = control.as_ref();
-    let sent = socket.async_io(Interest::WRITABLE, || send_with(socket, &frame, &pipes)).await?;
-    drop(pipes);
-    control.write_all(&frame[sent..]).await
+    let convert = |(name, value): (String, String)| Some((CString::new(name).ok()?, CString::new(value).ok()?));
+    let environment = environment.into_iter().filter_map(convert).collect();
+    let dir = context.options.cwd.as_deref().unwrap_or(dir);
+    let dir = std::path::absolute(dir).unwrap_or_else(|_| dir.to_owned());
+    SentryRequest::Start { command, environment, dir, input, guarded, deadlines }
 }
 
 /// Waits for a sentry to exit, killing it if necessary. If the sentry sent no final report (`is_lost`), also kills the

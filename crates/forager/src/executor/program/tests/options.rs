@@ -154,3 +154,31 @@ async fn a_shell_command_gets_its_arguments_only_as_environment_variables() {
     }
     dir.harness.shut_down().await;
 }
+
+#[tokio::test]
+async fn a_name_is_searched_on_the_programs_path_and_its_variables_do_not_reach_the_next_program() {
+    let script = Script::new("echo ${OWN:-0}");
+    for (dir, mode) in [("denied", 0o644), ("found", 0o755)] {
+        let file = script.path(dir).join("tool");
+        fs::create_dir(script.path(dir)).expect("the directory is writable");
+        fs::write(&file, "echo $1$OWN").expect("the directory is writable");
+        fs::set_permissions(file, fs::Permissions::from_mode(mode)).expect("it is ours");
+    }
+    let tool = |dirs: &[&str]| {
+        let path = dirs.iter().map(|dir| script.path(dir).display().to_string()).collect::<Vec<_>>().join(":");
+        let mut options = ProgramOptions::default();
+        options.env = [("PATH".to_owned(), path), ("OWN".to_owned(), "2".to_owned())].into();
+        configured(vec!["tool".into(), "4".into()], options)
+    };
+    let cases = [
+        (tool(&["missing", "t", "denied", "found"]), "result: 42 "),
+        (tool(&["denied", "missing"]), "is not executable"),
+        (tool(&["missing"]), "does not exist"),
+        (script.tool(), "result: 0 "),
+    ];
+    for (fence, (tool, expected)) in (1..).zip(cases) {
+        let end = format!("{:?}", script.harness.end(tool, assign(fence, "null")).await);
+        assert!(end.contains(expected), "{end}");
+    }
+    script.harness.shut_down().await;
+}

@@ -4,6 +4,7 @@ use std::io;
 use std::os::fd::OwnedFd;
 
 use antfarm_model::OutputFormat;
+use rustix::fs::{OFlags, fcntl_setfl};
 use tokio::io::AsyncReadExt;
 use tokio::net::unix::pipe::Receiver;
 use tokio::sync::watch;
@@ -122,7 +123,8 @@ impl<'a> Output<'a> {
 
 pub(super) fn pipe() -> io::Result<(Receiver, OwnedFd)> {
     let (reads, writes) = io::pipe()?;
-    Ok((Receiver::from_owned_fd(reads.into())?, writes.into()))
+    fcntl_setfl(&reads, OFlags::NONBLOCK)?;
+    Ok((Receiver::from_owned_fd_unchecked(reads.into())?, writes.into()))
 }
 
 async fn read(mut pipe: Receiver, mut take: impl FnMut(&[u8])) {

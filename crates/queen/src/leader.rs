@@ -35,7 +35,7 @@ mod clock;
 mod clock_sync;
 mod connections;
 mod context;
-mod convert;
+pub(crate) mod convert;
 mod details;
 mod dispatch;
 mod evaluator;

@@ -9,7 +9,7 @@ pub(super) fn attempt_id(attempt: AttemptRef) -> AttemptId {
     AttemptId { instance: InstanceId { graph, node, index }, fence }
 }
 
-pub(super) fn attempt_ref(attempt: AttemptId) -> AttemptRef {
+pub(crate) fn attempt_ref(attempt: AttemptId) -> AttemptRef {
     let AttemptId { instance: InstanceId { graph, node, index }, fence } = attempt;
     AttemptRef { graph, node, index, fence }
 }

@@ -1,15 +1,16 @@
 //! Adds to an instance's explanation that a persistent worker delays it.
 
 use antfarm_api::views::ExplanationView;
-use antfarm_protocol::{AttemptRef, WorkerWait};
-use antfarm_scheduler::{InstanceId, Reason};
+use antfarm_protocol::WorkerWait;
+use antfarm_scheduler::{AttemptId, InstanceId, Reason};
 
 use crate::api::Api;
+use crate::leader::convert;
 
 impl Api {
     pub(super) fn explain_worker(&self, instance: InstanceId, reason: &Reason, view: &mut ExplanationView) {
         let (Reason::Assigned { forager, fence, .. } | Reason::Runs { forager, fence, .. }) = reason else { return };
-        let attempt = AttemptRef { graph: instance.graph, node: instance.node, index: instance.index, fence: *fence };
+        let attempt = convert::attempt_ref(AttemptId { instance, fence: *fence });
         let announcements = self.shared.sessions.presence.announcements(|name| name == forager);
         let mut waiting = announcements.values().flat_map(|it| &it.workers).flat_map(|report| &report.waiting);
         let Some(found) = waiting.find(|it| it.attempt == attempt) else { return };

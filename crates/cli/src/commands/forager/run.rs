@@ -5,12 +5,11 @@ use std::pin::pin;
 use std::sync::Arc;
 
 use antfarm_env::{Env, Net, SystemEnvironment, TcpNetwork};
-use antfarm_forager::{ForagerConfig, ForagerHandle, ForagerOptions, Host, KeeperCommand, Status};
+use antfarm_forager::{ForagerConfig, ForagerHandle, ForagerOptions, Host, KeeperCommand};
 use antfarm_storage::{Disk, SystemDisk};
 use anyhow::Context;
 use clap::Args;
 use nix::sys::signal::Signal;
-use tokio::sync::watch;
 
 use crate::cli::Global;
 use crate::daemon::reload::{self, Reloads};
@@ -91,7 +90,7 @@ async fn control(
     reloads: Reloads<'_>,
     mut orphaned: Orphaned,
 ) -> anyhow::Result<Option<PathBuf>> {
-    let mut stopped = pin!(wait_until_stopped(forager.watch()));
+    let mut stopped = pin!(forager.stopped());
     let mut is_draining = false;
     loop {
         let signal = tokio::select! {
@@ -119,9 +118,4 @@ async fn control(
     }
     forager.stop();
     Ok(None)
-}
-
-/// Waits until the forager has stopped, which closes its status channel.
-async fn wait_until_stopped(mut status: watch::Receiver<Status>) {
-    while status.changed().await.is_ok() {}
 }

@@ -16,6 +16,10 @@ const EXIT_FENCED: i32 = 76;
 /// The status with which a shell reports that its child was killed by SIGKILL.
 const EXIT_CHILD_KILLED: i32 = 128 + SIGKILL;
 
+/// The statuses with which a shell reports that its child crashed or was killed: 128 plus SIGILL, SIGABRT, SIGBUS, SIGFPE,
+/// SIGKILL, SIGSEGV or SIGTERM. Programs use others in this range for ordinary errors, as git does with 129.
+const EXITS_CHILD_SIGNALLED: [i32; 7] = [132, 134, 135, 136, EXIT_CHILD_KILLED, 139, 143];
+
 const EXTERNAL_KILL: &str =
     "not sent by Antfarm; the usual cause is that the machine or its control group ran out of memory";
 
@@ -59,6 +63,10 @@ pub(crate) fn excerpt(output: &[u8]) -> String {
 
 fn outcome(ended: &ExitReport, rules: &ExitRules, result_bytes: usize) -> Outcome {
     let is_external = ended.stopped.is_none();
+    // The shell around a `run` command must not hide that the command's effect is unknown.
+    let hides_signal =
+        rules.is_shell && matches!(&ended.exit, Exit::Code(code) if EXITS_CHILD_SIGNALLED.contains(code));
+    let status_kind = if hides_signal { FailureKind::Signal } else { FailureKind::Exit };
     let (kind, mut summary) = match &ended.exit {
         Exit::Code(0) | Exit::Worker(WorkerEnd::Result) => match result(ended, rules, result_bytes) {
             Ok(_) if ended.masked == Some(OnMasked::Fail) => {
@@ -70,9 +78,9 @@ fn outcome(ended: &ExitReport, rules: &ExitRules, result_bytes: usize) -> Outcom
         Exit::Code(EXIT_TEMPORARY) => (FailureKind::Temporary, "exit code 75 (temporary)".to_owned()),
         Exit::Code(EXIT_FENCED) => (FailureKind::Fenced, "exit code 76 (refused by the target's fence)".to_owned()),
         Exit::Code(EXIT_CHILD_KILLED) if is_external => {
-            (FailureKind::Exit, format!("exit code 137 (a child process got SIGKILL, {EXTERNAL_KILL})"))
+            (status_kind, format!("exit code 137 (a child process got SIGKILL, {EXTERNAL_KILL})"))
         }
-        Exit::Code(code) => (FailureKind::Exit, format!("exit code {code}")),
+        Exit::Code(code) => (status_kind, format!("exit code {code}")),
         Exit::Signal(SIGKILL) => (FailureKind::Signal, describe_kill(ended.measurement)),
         Exit::Signal(signal) => (FailureKind::Signal, format!("ended by signal {signal}")),
         Exit::Worker(WorkerEnd::Error { message, status: EXIT_TEMPORARY, .. }) => {

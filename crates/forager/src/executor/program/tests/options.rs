@@ -182,3 +182,20 @@ async fn a_name_is_searched_on_the_programs_path_and_its_variables_do_not_reach_
     }
     script.harness.shut_down().await;
 }
+
+#[tokio::test]
+async fn a_run_command_that_is_killed_below_its_shell_ends_by_a_signal() {
+    let script = Script::new("exit 137");
+    let shell = Tool::Program(Arc::new(Program::Shell { cwd: None, install_dir: None }));
+    let cases = [
+        (shell.clone(), r#"{"run":"sh -c 'kill -KILL $$'; true","env":{}}"#, FailureKind::Signal),
+        (shell.clone(), r#"{"run":"sh -c 'kill -TERM $$'; true","env":{}}"#, FailureKind::Signal),
+        (shell, r#"{"run":"exit 129","env":{}}"#, FailureKind::Exit),
+        (script.tool(), "null", FailureKind::Exit),
+    ];
+    for (fence, (tool, args, expected)) in (1..).zip(cases) {
+        let end = script.harness.end(tool, assign(fence, args)).await;
+        assert!(matches!(end, End::Finished(Outcome::Failed { kind, .. }) if kind == expected), "{args}: {end:?}");
+    }
+    script.harness.shut_down().await;
+}

@@ -53,10 +53,10 @@ async fn work(harness: Harness, bursts: Bursts, mut random: Random) {
     }
 }
 
-/// Persistent attempts that are short enough to wait in a keeper, where some get stuck behind slow ones.
-pub(super) fn persistent(id: String) -> GraphSpec {
+/// Attempts that are short enough to wait in a keeper, where some get stuck behind slow ones.
+pub(super) fn pipelined(id: String, is_persistent: bool) -> GraphSpec {
     let nodes = [("a", Tool::Instant, 300), ("b", Tool::Compute, 30), ("c", Tool::Instant, 40)];
-    let run = Some(RunMode::Persistent);
+    let run = Some(if is_persistent { RunMode::Persistent } else { RunMode::PerAttempt });
     let array = |(id, tool, count)| NodeSpec { count: Some(count), run, ..NodeSpec::new(id, tool, &[]) };
     GraphSpec::new(id, nodes.map(array).into())
 }

@@ -102,7 +102,7 @@ async fn work(harness: Harness, has_bursts: bool, mut random: Random) {
         submitted += 1;
         let has_limits = random.percent(25) && client.tool_definition(Tool::Paced.name()).await.is_ok();
         let graph = if has_bursts && random.percent(30) {
-            super::bursts::persistent(format!("pipelined-{submitted}"))
+            super::bursts::pipelined(format!("pipelined-{submitted}"), submitted.is_multiple_of(2))
         } else {
             graph(format!("sized-{submitted}"), has_limits, &mut random)
         };

@@ -58,7 +58,7 @@ impl KeeperLevel {
         self.0 >= 4
     }
 
-    /// Whether the keeper runs persistent workers.
+    /// Whether the keeper runs persistent workers, and queues attempts for a slot.
     pub(crate) fn supports_workers(self) -> bool {
         self.0 >= 5
     }

@@ -45,7 +45,7 @@ pub(crate) fn interpret_exit(ended: &ExitReport, rules: &ExitRules, result_bytes
     }
     match ended.stopped {
         Some(cause) => End::Stopped { cause, own: ended.exit.status().map(|_| own) },
-        None if ended.exit == Exit::Worker(WorkerEnd::NoSlot) => End::NoSlot,
+        None if ended.exit == Exit::NoSlot => End::NoSlot,
         None => End::Finished(own),
     }
 }
@@ -91,7 +91,7 @@ fn outcome(ended: &ExitReport, rules: &ExitRules, result_bytes: usize) -> Outcom
         // As after a signal, it is unknown whether the attempt had its effect.
         Exit::Worker(WorkerEnd::Unanswered(why)) => (FailureKind::Signal, why.clone()),
         Exit::NotStarted(why) => (FailureKind::NotStarted, why.clone()),
-        Exit::Unknown | Exit::Worker(WorkerEnd::NoSlot) => return Outcome::Interrupted,
+        Exit::Unknown | Exit::NoSlot => return Outcome::Interrupted,
     };
     let forbids_retry = matches!(ended.exit, Exit::Worker(WorkerEnd::Error { retry: false, .. }));
     if forbids_retry || ended.exit.status().is_some_and(|code| rules.no_retry_exit_codes.contains(&code)) {

@@ -2,6 +2,7 @@
 //! change.
 
 use std::path::PathBuf;
+use std::time::Duration;
 
 use antfarm_model::{OutputFormat, ResourceUsage};
 use antfarm_protocol::AttemptRef;
@@ -49,6 +50,9 @@ pub(crate) struct StartOptions {
     /// Set if the attempt runs in a persistent worker. `KeeperRequest::StartPersistent` carries it.
     #[serde(skip)]
     pub(crate) worker: Option<Box<WorkerCall>>,
+    /// How long the attempt may wait in the keeper for a slot, unless it has one. `KeeperRequest::StartQueued` carries it.
+    #[serde(skip)]
+    pub(crate) slot_wait: Option<Duration>,
 }
 
 /// How to interpret a program's exit. The keeper stores these rules, so that they still apply after the forager
@@ -132,6 +136,9 @@ pub(crate) enum Exit {
     Unknown,
     /// The attempt ran in a persistent worker. Needs keeper protocol level 5.
     Worker(WorkerEnd),
+    /// The attempt never ran, because it got no slot within [`StartOptions::slot_wait`], its lease or before a stop. Needs
+    /// keeper protocol level 5.
+    NoSlot,
 }
 
 impl Exit {
@@ -140,7 +147,16 @@ impl Exit {
         match self {
             Self::Code(code) => Some(*code),
             Self::Worker(end) => end.as_exit().status(),
-            Self::Signal(_) | Self::NotStarted(_) | Self::Unknown => None,
+            Self::Signal(_) | Self::NotStarted(_) | Self::Unknown | Self::NoSlot => None,
+        }
+    }
+
+    /// The closest exit that exists below keeper protocol level 5.
+    pub(crate) fn for_older_forager(self) -> Self {
+        match self {
+            Self::Worker(end) => end.as_exit(),
+            Self::NoSlot => Self::Unknown,
+            Self::Code(_) | Self::Signal(_) | Self::NotStarted(_) | Self::Unknown => self,
         }
     }
 }

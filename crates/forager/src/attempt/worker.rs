@@ -2,7 +2,6 @@
 //! so their encoding must not change.
 
 use std::path::PathBuf;
-use std::time::Duration;
 
 use antfarm_model::{FilePattern, Name};
 use serde::{Deserialize, Serialize};
@@ -23,8 +22,6 @@ pub(crate) struct WorkerCall {
     pub(crate) kills_on_failure: bool,
     /// The files that a success must leave in `dir`.
     pub(crate) outputs: Vec<FilePattern>,
-    /// How long the attempt may wait in the keeper for a slot. `None` if it has one.
-    pub(crate) slot_wait: Option<Duration>,
 }
 
 /// The bundle that a new worker receives.
@@ -56,8 +53,6 @@ pub(crate) enum WorkerEnd {
     Error { message: String, status: i32, retry: bool },
     /// The worker read the request, but sent no valid reply. The text is the cause, for the user.
     Unanswered(String),
-    /// The attempt got no slot within [`WorkerCall::slot_wait`], its lease or before a stop, so no worker received it.
-    NoSlot,
 }
 
 impl WorkerEnd {
@@ -67,7 +62,6 @@ impl WorkerEnd {
             Self::Result => Exit::Code(0),
             Self::Error { status, .. } => Exit::Code(*status),
             Self::Unanswered(_) => Exit::Signal(SIGKILL),
-            Self::NoSlot => Exit::Unknown,
         }
     }
 }

@@ -388,7 +388,9 @@ impl Attempts {
     fn close_running(&mut self, report: Report, cluster: &mut Cluster) -> Result<(), StorageError> {
         let Some(running) = self.table.remove_running(&report.attempt()) else { return Ok(()) };
         if let Some(assign) = &running.assign {
-            self.record_run_time(assign, running.began);
+            // A wait in the keeper is no run time.
+            let measured = running.slot_wait.and(report.usage()).map(|usage| Duration::from_millis(usage.run_ms));
+            self.record_run_time(assign, measured.unwrap_or(self.now.saturating_sub(running.began)));
         }
         self.close(report, running.effects, cluster)
     }

@@ -85,12 +85,12 @@ pub(crate) fn prepare(
             dir: job.directory.clone(),
             kills_on_failure: !assign.work.effects.may_overlap(),
             outputs: job.outputs.clone(),
-            slot_wait: job.slot_wait,
         }));
     } else if let Some(directory) = &job.directory {
         start.environment.extend(directory.to_str().map(|path| ("PWD".to_owned(), path.to_owned())));
         options.cwd = Some(directory.clone());
     }
+    options.slot_wait = job.slot_wait;
     options.allocation.clone_from(&job.allocation);
     Ok((start, options))
 }

@@ -95,6 +95,10 @@ impl Tools {
         self.0.get(name)
     }
 
+    pub(crate) fn is_program(&self, work: &Work) -> bool {
+        matches!(self.find(&work.tool), Some(Tool::Program(_)))
+    }
+
     pub(crate) fn is_persistent(&self, work: &Work) -> bool {
         matches!(self.find(&work.tool), Some(Tool::Program(program)) if program.is_persistent(work.args.as_str()))
     }

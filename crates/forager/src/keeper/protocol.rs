@@ -3,6 +3,7 @@
 
 use std::ffi::{CStr, CString};
 use std::path::PathBuf;
+use std::time::Duration;
 
 use antfarm_model::ResourceUsage;
 use antfarm_protocol::{AttemptRef, WorkerReport};
@@ -76,7 +77,7 @@ pub(crate) enum KeeperRequest {
         on_masked: OnMasked,
         allocation: Box<Allocation>,
     },
-    /// Sets the bounds on workers. It precedes any `StartPersistent`. Needs keeper protocol level 5.
+    /// Sets the bounds on workers. It precedes any `StartPersistent` or `StartQueued`. Needs keeper protocol level 5.
     WorkerLimits(WorkerLimits),
     /// Runs an attempt in a worker, and carries [`StartOptions::worker`]. Needs keeper protocol level 5.
     StartPersistent {
@@ -86,6 +87,15 @@ pub(crate) enum KeeperRequest {
         on_masked: OnMasked,
         allocation: Option<Box<Allocation>>,
         worker: Box<WorkerCall>,
+    },
+    /// Runs an attempt once a slot is free, if that happens within `wait`. Needs keeper protocol level 5.
+    StartQueued {
+        start: Start,
+        grace_ms: u64,
+        options: StartOptions,
+        on_masked: OnMasked,
+        worker: Option<Box<WorkerCall>>,
+        wait: Duration,
     },
 }
 
@@ -206,7 +216,6 @@ pub(crate) enum SentryEvent {
 #[cfg(test)]
 mod tests {
     use std::fmt::Debug;
-    use std::time::Duration;
 
     use antfarm_model::{Fence, GraphNo, NodeNo};
     use antfarm_protocol::{WaitingAttempt, WorkerWait};
@@ -280,6 +289,7 @@ mod tests {
             on_masked: OnMasked::Warn,
             allocation: None,
             worker: None,
+            slot_wait: None,
         };
         check(
             &[KeeperRequest::StartWithMasking {
@@ -366,15 +376,23 @@ mod tests {
             dir: Some("/d".into()),
             kills_on_failure: true,
             outputs: vec![antfarm_model::FilePattern::new("o").expect("a pattern")],
-            slot_wait: Some(Duration::new(2, 3)),
         });
         let (start, options, on_masked) = (start(), StartOptions::default(), OnMasked::Fail);
+        let queued = KeeperRequest::StartQueued {
+            start: start.clone(),
+            grace_ms: 12,
+            options: options.clone(),
+            on_masked,
+            worker: None,
+            wait: Duration::new(2, 3),
+        };
         let start =
             KeeperRequest::StartPersistent { start, grace_ms: 12, options, on_masked, allocation: None, worker };
-        check(&[KeeperRequest::WorkerLimits(limits), start], &golden::WORKER_REQUESTS);
+        check(&[KeeperRequest::WorkerLimits(limits), start, queued], &golden::WORKER_REQUESTS);
         let error = WorkerEnd::Error { message: "m".into(), status: 3, retry: true };
-        let ends = [WorkerEnd::Result, error, WorkerEnd::Unanswered("m".into()), WorkerEnd::NoSlot].map(Exit::Worker);
-        check(&ends, &["03000000010400", "07000000010401016d0601", "05000000010402016d", "03000000010403"]);
+        let ends = [WorkerEnd::Result, error, WorkerEnd::Unanswered("m".into())].map(Exit::Worker);
+        check(&ends, &["03000000010400", "07000000010401016d0601", "05000000010402016d"]);
+        check(&[Exit::NoSlot], &["020000000105"]);
         let waiting = vec![WaitingAttempt { attempt: attempt(), cause: WorkerWait::Room }];
         let report = WorkerReport { starting: 1, busy: 2, idle: 3, started: 4, crashed: 5, waiting };
         check(&[KeeperEvent::Workers(report)], &["0d000000010f0102030405010102030402"]);
@@ -420,10 +438,11 @@ pub(super) mod golden {
     pub(in crate::keeper) const RESOURCE_EVENTS: [&str; 2] =
         ["16000000010d010203040105010601013001016e070101022f63", "07000000010e0102040103"];
 
-    pub(in crate::keeper) const WORKER_REQUESTS: [&str; 2] = [
+    pub(in crate::keeper) const WORKER_REQUESTS: [&str; 3] = [
         "0b000000010d010203010401016e07",
-        "50000000010e010203040a01010161010162016301640b0c000000000001000001\
-         1111111111111111111111111111111111111111111111111111111111111111022f61010165016601022f640101016f010203",
+        "4d000000010e010203040a01010161010162016301640b0c000000000001000001\
+         1111111111111111111111111111111111111111111111111111111111111111022f61010165016601022f640101016f",
+        "1d000000010f010203040a01010161010162016301640b0c000000000001000203",
     ];
 
     pub(in crate::keeper) const RULES: &str = "0a000000010b0102030402010401";

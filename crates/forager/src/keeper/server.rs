@@ -26,7 +26,7 @@ use antfarm_protocol::{AttemptRef, MAX_ATTEMPTS};
 use futures_util::future::OptionFuture;
 use tokio::sync::mpsc;
 
-use crate::attempt::{Exit, ExitReport, ExitRules, Start, StartOptions, StopCause, WorkerEnd};
+use crate::attempt::{Exit, ExitReport, ExitRules, Start, StartOptions, StopCause};
 use crate::keeper::channel::Channel;
 use crate::keeper::protocol::{Environment, KeeperEvent, KeeperRequest, LEVEL_VARIABLE};
 use crate::keeper::simulated::ProgramSimulator;
@@ -235,6 +235,9 @@ impl Server {
                 let options = StartOptions { on_masked, allocation, worker: Some(worker), ..options };
                 self.start(start, options, Span(grace_ms));
             }
+            KeeperRequest::StartQueued { start, grace_ms, options, on_masked, worker, wait } => {
+                self.start(start, StartOptions { on_masked, worker, slot_wait: Some(wait), ..options }, Span(grace_ms));
+            }
             KeeperRequest::StartAllocated { start, grace_ms, options, on_masked, allocation } => {
                 self.start(start, StartOptions { on_masked, allocation: Some(allocation), ..options }, Span(grace_ms));
             }
@@ -289,7 +292,7 @@ impl Server {
             let reason = "the keeper holds too many attempts".to_owned();
             return self.report(attempt, Report::Ended(ExitReport::not_started(reason, None)));
         }
-        match options.worker.as_ref().and_then(|worker| worker.slot_wait) {
+        match options.slot_wait {
             Some(wait) => self.slot_queue.push(start, options, self.env.monotonic().saturating_add(wait)),
             None => self.run(start, options),
         }
@@ -314,7 +317,7 @@ impl Server {
 
     /// Ends an attempt that has left the queue without a slot.
     fn give_back(&mut self, attempt: AttemptRef) {
-        self.ended(attempt, ExitReport::without_output(Exit::Worker(WorkerEnd::NoSlot), None));
+        self.ended(attempt, ExitReport::without_output(Exit::NoSlot, None));
     }
 
     fn lacks_lease(&self, start: &Start) -> bool {

@@ -1,5 +1,7 @@
 //! Decides whether the forager takes an attempt that the leader has assigned.
 
+use std::time::Duration;
+
 use antfarm_model::{EffectClass, Resource, Resources};
 use antfarm_protocol::{Assign, RejectReason, TaskResources};
 use antfarm_storage::StorageError;
@@ -60,7 +62,7 @@ impl Attempts {
         if !self.needs_lease(&assign) {
             if let Some(outcome) = self.instant_outcome(&assign) {
                 self.count_call(assign.attempt);
-                self.record_run_time(&assign, self.now);
+                self.record_run_time(&assign, Duration::ZERO);
                 return self.close(Report::result(assign.attempt, outcome), assign.work.effects, cluster);
             }
             if self.has_slot(assign.work.class) {

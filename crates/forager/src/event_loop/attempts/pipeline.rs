@@ -1,6 +1,6 @@
-//! Passes very short persistent attempts to the keeper ahead of a free slot.
+//! Passes very short attempts to the keeper ahead of a free slot.
 //!
-//! Otherwise a worker would idle after each attempt until the forager has journaled its end and the next start. Such an
+//! Otherwise a slot would idle after each attempt until the forager has journaled its end and the next start. Such an
 //! attempt counts as running everywhere but in the keeper, so leases, cancellations and recovery need no special case.
 
 use std::time::Duration;
@@ -27,7 +27,8 @@ impl Attempts {
     pub(in crate::event_loop) fn fill_pipeline(&mut self, cluster: &mut Cluster) -> Result<(), StorageError> {
         let Some(prefetcher) = self.prefetcher.as_ref().filter(|it| it.pipeline_depth() > 0) else { return Ok(()) };
         let (most, longest_wait) = (self.config.slots + prefetcher.pipeline_depth(), prefetcher.longest_wait());
-        // An older leader does not mark the attempts that need a slot.
+        // An older leader does not mark the attempts that need a slot. An older keeper, which has no queue, also
+        // lowers the level.
         if cluster.sessions().leader_level() < Some(ProtocolLevel::V3) || !self.keeper_knows_free_slots() {
             return Ok(());
         }
@@ -50,7 +51,7 @@ impl Attempts {
     /// The keeper sees neither built-in tools nor transfers.
     fn keeper_knows_free_slots(&self) -> bool {
         let is_in_keeper = |running: &Running| {
-            running.is_program() || running.assign.as_ref().is_some_and(|it| self.tools.is_persistent(&it.work))
+            running.is_program() || running.assign.as_ref().is_some_and(|it| self.tools.is_program(&it.work))
         };
         !self.table.may_have_transfers()
             && self.table.running().all(|(_, running)| running.outputs.is_none() && is_in_keeper(running))
@@ -63,11 +64,14 @@ impl Attempts {
         assign.attempt_number == 1
             && work.effects != EffectClass::Irrevocable
             && time_limit >= TIME_LIMIT_FACTOR * longest_wait
-            && self.tools.is_persistent(work)
+            && self.tools.is_program(work)
             && !self.config.class_slots.contains_key(&work.class)
             && self.needing_slots.find(attempt).is_none()
             && self.allocations.find(attempt).is_none()
-            && self.task_files.find(attempt).is_none_or(|files| self.files.are_ready_for_worker(files))
+            && self
+                .task_files
+                .find(attempt)
+                .is_none_or(|files| self.tools.is_persistent(work) && self.files.are_ready_for_worker(files))
     }
 
     /// Returns an attempt that got no slot to the leader.

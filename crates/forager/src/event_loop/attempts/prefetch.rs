@@ -24,11 +24,11 @@ const WAIT_WINDOWS: u32 = 4;
 /// run times are hard to predict.
 const PAUSE: Duration = Duration::from_secs(5);
 
-/// Attempts wait in the keeper only if each slot finishes this many in a window.
-const MIN_PIPELINED_RUNS: u32 = 8;
-
 /// The prefetch depth divided by the number of attempts that wait in the keeper.
 const PIPELINE_DIVISOR: u32 = 8;
+
+/// If it is more than that share, this many attempts per slot wait there, but at most half of the depth.
+const PIPELINED_PER_SLOT: u32 = 2;
 
 /// Uses recent run times to choose how many attempts to prefetch, and of which tools. All times are on the monotonic
 /// clock.
@@ -80,7 +80,7 @@ impl Prefetcher {
 
     /// How many of the prefetched attempts to pass to the keeper.
     pub(super) fn pipeline_depth(&self) -> u32 {
-        if self.offer.depth >= MIN_PIPELINED_RUNS * self.slots { self.offer.depth / PIPELINE_DIVISOR } else { 0 }
+        (PIPELINED_PER_SLOT * self.slots).clamp(self.offer.depth / PIPELINE_DIVISOR, self.offer.depth / 2)
     }
 
     pub(super) fn longest_wait(&self) -> Duration {

@@ -32,9 +32,9 @@ impl Attempts {
         self.prefetcher.iter_mut().for_each(Prefetcher::resend_offer);
     }
 
-    pub(super) fn record_run_time(&mut self, assign: &Assign, began: Duration) {
+    pub(super) fn record_run_time(&mut self, assign: &Assign, took: Duration) {
         if let Some(prefetcher) = &mut self.prefetcher {
-            prefetcher.ended(assign.attempt, &assign.work.tool, self.now.saturating_sub(began));
+            prefetcher.ended(assign.attempt, &assign.work.tool, took);
         }
     }
 

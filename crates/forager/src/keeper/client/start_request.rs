@@ -15,6 +15,12 @@ pub(super) fn start_request(
     level: KeeperLevel,
 ) -> Result<KeeperRequest, &'static str> {
     let (grace_ms, on_masked) = (grace.0, options.on_masked);
+    if let Some(wait) = options.slot_wait {
+        assert!(options.allocation.is_none(), "an attempt with a request needs a slot");
+        let worker = options.worker.take();
+        let request = KeeperRequest::StartQueued { start, grace_ms, options, on_masked, worker, wait };
+        return level.supports_workers().then_some(request).ok_or("queued attempts");
+    }
     Ok(match (options.worker.take(), options.allocation.take()) {
         (Some(_), _) if !level.supports_workers() => return Err("`persistent`"),
         (Some(worker), allocation) => {

@@ -6,7 +6,6 @@ use std::time::Duration;
 use antfarm_protocol::AttemptRef;
 
 use super::attempt::Attempt;
-use crate::attempt::Exit;
 use crate::keeper::protocol::KeeperEvent;
 use crate::keeper_level::KeeperLevel;
 
@@ -50,10 +49,8 @@ impl Attempt {
         let has_start = !self.is_running() && level.sends_whole_logs();
         let start = has_start.then(|| self.log.borrow().before_end()).flatten().map(KeeperEvent::LogStart);
         let mut ended = self.ended.clone();
-        if let Some(ended) = ended.as_mut().filter(|_| !level.supports_workers())
-            && let Exit::Worker(end) = &ended.exit
-        {
-            ended.exit = end.as_exit();
+        if let Some(ended) = ended.as_mut().filter(|_| !level.supports_workers()) {
+            ended.exit = ended.exit.clone().for_older_forager();
         }
         let end = ended.map(|ended| match ended.masked {
             Some(on_masked) if level.reports_masking() => KeeperEvent::EndedMasked { attempt, ended, on_masked },

@@ -1,4 +1,4 @@
-//! Holds the attempts that a forager sent ahead of a free slot, so that a worker need not wait for the forager.
+//! Holds the attempts that a forager sent ahead of a free slot, so that a slot need not wait for the forager.
 //!
 //! All times are on the monotonic clock.
 

@@ -8,7 +8,7 @@ use tokio::net::UnixStream;
 
 use super::work_dirs::WorkDirs;
 use super::*;
-use crate::attempt::{WorkerCall, WorkerLimits};
+use crate::attempt::{WorkerEnd, WorkerLimits};
 
 /// Clocks that the test advances manually. Spawned tasks never run.
 #[derive(Clone, Default)]
@@ -218,8 +218,8 @@ fn an_attempt_that_was_sent_ahead_needs_a_free_slot_and_the_lease_and_waits_for_
         let KeeperRequest::Start(start) = start_of(attempt, ![unguarded, overdue].contains(&attempt)) else {
             panic!("it is a start")
         };
-        let worker = Some(Box::new(WorkerCall { slot_wait: Some(2 * second), ..WorkerCall::default() }));
-        server.start(start, StartOptions { worker, ..StartOptions::default() }, Span(60_000));
+        let (worker, slot_wait) = (Some(Box::default()), Some(2 * second));
+        server.start(start, StartOptions { worker, slot_wait, ..StartOptions::default() }, Span(60_000));
     }
     let finish = |server: &mut Server, attempt| {
         server.ended(attempt, ExitReport::without_output(Exit::Code(0), None));
@@ -238,6 +238,6 @@ fn an_attempt_that_was_sent_ahead_needs_a_free_slot_and_the_lease_and_waits_for_
     server.dispatch();
     let end = |attempt| server.attempts[&attempt].ended.clone().map(|report| (report.exit, report.stopped));
     for attempt in [stopped, unleased, overdue] {
-        assert_eq!(end(attempt), Some((Exit::Worker(WorkerEnd::NoSlot), None)));
+        assert_eq!(end(attempt), Some((Exit::NoSlot, None)));
     }
 }

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use antfarm_env::{Env, Environment, SystemEnvironment, Task};
+use antfarm_forager::ToolProgram;
 use antfarm_model::CostClass;
 use antfarm_protocol::NeedsSlot;
 
@@ -34,9 +35,11 @@ impl Environment for Frozen {
     }
 }
 
-/// A forager that passes two attempts to its keeper beyond its slots, which are both taken.
+/// A forager that passes attempts to its keeper beyond its slots, which are both taken.
 async fn busy(level: &'static str) -> Farm {
-    let mut farm = Farm::with(|config, _| {
+    let mut farm = Farm::with(|config, fixture| {
+        let command = vec!["touch".to_owned(), fixture.path("ran").display().to_string()];
+        config.0.tools.insert(name("once"), ToolProgram { command });
         config.1.auto_prefetch = true;
         config.0.class_slots.insert(CostClass::Model, 1);
     })
@@ -74,8 +77,17 @@ async fn is_launched(farm: &mut Farm, change: fn(&mut Assign)) -> bool {
 
 #[tokio::test]
 async fn an_attempt_behind_long_ones_is_returned_without_having_run_also_after_a_restart() {
+    check_return(|_| {}).await;
+}
+
+#[tokio::test]
+async fn an_ordinary_program_waits_in_the_keeper_like_a_persistent_attempt() {
+    check_return(|assign| Arc::make_mut(&mut assign.work).tool = name("once")).await;
+}
+
+async fn check_return(change: fn(&mut Assign)) {
     let mut farm = busy("3").await;
-    assert!(is_launched(&mut farm, |_| {}).await);
+    assert!(is_launched(&mut farm, change).await);
     farm.exit(ForagerHandle::hand_over).await;
     farm.restart().await;
     let ForagerMessage::Returned(returned) = farm.session.receive().await else { panic!("it is not returned") };

@@ -71,7 +71,7 @@ pub(super) async fn has_outputs(call: Arc<Call>) -> bool {
 /// then did not exit by itself.
 pub(super) fn of_exit(exit: Exit, was_killed: bool, is_delivered: bool) -> Exit {
     let how = match exit {
-        Exit::NotStarted(_) | Exit::Worker(_) | Exit::Unknown => return exit,
+        Exit::NotStarted(_) | Exit::Worker(_) | Exit::Unknown | Exit::NoSlot => return exit,
         Exit::Code(_) | Exit::Signal(_) if was_killed => "closed file descriptor 3 or 4".to_owned(),
         Exit::Signal(_) if is_delivered => return exit,
         Exit::Code(code) => format!("exited with status {code}"),

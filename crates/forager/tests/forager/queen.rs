@@ -336,7 +336,10 @@ impl Queen {
     /// forager's hello.
     pub(crate) async fn lead(&mut self, epoch: u64) -> (Session, Hello) {
         let mut session = self.session().await;
-        session.hello().await;
+        // A forager that has exited may have left a connection whose end has not arrived yet.
+        while !matches!(session.next().await, Some(ForagerMessage::Hello(_))) {
+            session = self.session().await;
+        }
         let hello = session.lead(epoch, Some(60_000)).await;
         (session, hello)
     }

@@ -25,7 +25,7 @@ const WAIT_WINDOWS: u32 = 4;
 const PAUSE: Duration = Duration::from_secs(5);
 
 /// The prefetch depth divided by the number of attempts that wait in the keeper.
-const PIPELINE_DIVISOR: u32 = 8;
+const PIPELINE_DIVISOR: u32 = 4;
 
 /// If it is more than that share, this many attempts per slot wait there, but at most half of the depth.
 const PIPELINED_PER_SLOT: u32 = 2;
@@ -127,11 +127,13 @@ impl Prefetcher {
         // Prefetching helps only if each slot finishes at least two attempts per window. Otherwise slots spend little
         // of their time waiting for the leader.
         let is_busy = self.short_runs >= 2 * self.slots && now >= self.paused_until;
-        let justified = if is_busy { 1 << self.short_runs.ilog2() } else { 0 };
+        // Rounding down to a power of two would leave too little work for the time that reports spend in batches.
+        let justified = if is_busy { 1 << self.short_runs.saturating_add(self.short_runs / 2).ilog2() } else { 0 };
         let justified = Prefetch::MAX_DEPTH.min(MAX_SLOTS - self.slots).min(justified);
         let (depth, has_ended) = (self.offer.depth, now >= self.window_start + self.window);
         if justified > depth || has_ended {
-            self.set_depth(if (depth / 2..depth).contains(&justified) { depth } else { justified });
+            let is_small_drop = is_busy && justified < depth && self.short_runs >= depth / 2;
+            self.set_depth(if is_small_drop { depth } else { justified });
         }
         if has_ended {
             if let Some(latency) = self.latency.take() {
@@ -188,7 +190,7 @@ mod tests {
         assert_eq!(end(&mut prefetcher, 1, "a", 1, 11), r#"16 ["a"]"#);
         assert_eq!(end(&mut prefetcher, 9_000, "a", 1, 50), r#"1024 ["a"]"#);
         assert_eq!(end(&mut prefetcher, 600, "a", 1, 100), r#"1024 ["a"]"#, "a small drop costs no log entry");
-        assert_eq!(end(&mut prefetcher, 100, "a", 1, 150), r#"64 ["a"]"#);
+        assert_eq!(end(&mut prefetcher, 100, "a", 1, 150), r#"128 ["a"]"#);
         assert_eq!(prefetcher.accepted_depth(), 1_024);
         assert_eq!(end(&mut prefetcher, 0, "a", 1, 200), "0 []");
         prefetcher.update(ms(250));

@@ -28,15 +28,16 @@ const KILL_GRACE: &str = "500ms";
 pub(super) struct Settings {
     pub(super) lease_ttl: &'static str,
     poison_limit: u32,
-    election_timeout_max: &'static str,
+    /// A line of `[raft]`, or nothing for adaptive timeouts.
+    timeouts: &'static str,
 }
 
 impl Settings {
     pub(super) fn of(is_alternative: bool) -> Self {
         if is_alternative {
-            Self { lease_ttl: "4s", poison_limit: 5, election_timeout_max: "400ms" }
+            Self { lease_ttl: "4s", poison_limit: 5, timeouts: "election_timeout_max = '400ms'" }
         } else {
-            Self { lease_ttl: LEASE_TTL, poison_limit: 3, election_timeout_max: "300ms" }
+            Self { lease_ttl: LEASE_TTL, poison_limit: 3, timeouts: "" }
         }
     }
 }
@@ -53,11 +54,11 @@ pub(super) fn queen(id: u16, cluster: &Cluster) -> String {
         let others = cluster.queens().into_iter().filter(|other| *other != id);
         format!("join = {:?}", others.map(|other| network.raft(other).to_string()).collect::<Vec<_>>())
     };
-    let Settings { lease_ttl, poison_limit, election_timeout_max } = cluster.settings();
+    let Settings { lease_ttl, poison_limit, timeouts } = cluster.settings();
     let snapshots = if setup.snapshots_often { "snapshot_floor = \"64KiB\"\nentries_kept = 128\n" } else { "" };
     format!(
         "id = {id}\ncluster_id = \"chaos\"\ninsecure = true\ndata_dir = \"{}\"\nhttp = \"{}\"\n{members}\n\n\
-         [raft]\naddress = \"{}\"\nelection_timeout_max = \"{election_timeout_max}\"\n\n\
+         [raft]\naddress = \"{}\"\n{timeouts}\n\n\
          [lease]\nttl = \"{lease_ttl}\"\nheartbeat = \"{LEASE_HEARTBEAT}\"\n\n\
          [scheduler]\npoison_limit = {poison_limit}\n\n[storage]\nengine = \"{}\"\n{snapshots}",
         folder.join(format!("queen-{id}")).display(),

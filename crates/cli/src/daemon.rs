@@ -29,7 +29,7 @@ use antfarm_tls::LoadError;
 use anyhow::Context;
 use clap::Args;
 use rustix::process::{Resource, Rlimit, getppid, getrlimit, setrlimit};
-use tokio::runtime::{Builder, Runtime};
+use tokio::runtime::Builder;
 use tokio::sync::oneshot;
 use toml::{Table, Value};
 
@@ -136,6 +136,7 @@ impl ConfigText {
             QueenConfig::parse_with_options(&self.text, &self.overrides).map_err(|why| {
                 self.invalid_error(&InvalidConfig(why.0.iter().map(|error| self.locate(error)).collect()))
             })?;
+        options.adaptive_timeouts = !QueenConfig::sets_timeouts(&self.text, &self.overrides);
         // Unlike the other paths, a queen's `data_dir` is relative to the working directory.
         home::expand("data_dir", &mut config.data_dir, Path::new(""))
             .map_err(|why| self.invalid_error(&self.locate(&why)))?;
@@ -297,29 +298,15 @@ pub(crate) fn raise_open_files() -> u64 {
 /// workers would only wake each other.
 const CONSENSUS_THREADS: usize = 1;
 
-/// A dedicated runtime for consensus, so that a queen's other work cannot delay a heartbeat or a vote.
-pub(crate) struct ConsensusThreads(Option<Runtime>);
-
-impl ConsensusThreads {
-    pub(crate) fn start() -> anyhow::Result<Self> {
-        let mut builder = Builder::new_multi_thread();
-        builder.worker_threads(CONSENSUS_THREADS).thread_name("consensus").enable_all();
-        Ok(Self(Some(builder.build().context("cannot start the consensus threads")?)))
-    }
-
-    /// An environment that spawns its tasks on the consensus threads.
-    pub(crate) fn env(&self) -> Env {
-        let _entered = self.0.as_ref().map(Runtime::enter);
-        Env::new(SystemEnvironment::current())
-    }
-}
-
-impl Drop for ConsensusThreads {
-    fn drop(&mut self) {
-        if let Some(runtime) = self.0.take() {
-            runtime.shutdown_background();
-        }
-    }
+/// Starts a dedicated runtime for consensus, so that a queen's other work cannot delay a heartbeat or a vote.
+///
+/// It runs until the process exits. A shutdown would make the tasks panic that use a blocking thread at that moment.
+pub(crate) fn start_consensus_runtime() -> anyhow::Result<Env> {
+    let mut builder = Builder::new_multi_thread();
+    builder.worker_threads(CONSENSUS_THREADS).thread_name("consensus").enable_all();
+    let runtime = Box::leak(Box::new(builder.build().context("cannot start the consensus threads")?));
+    let _entered = runtime.enter();
+    Ok(Env::new(SystemEnvironment::current()))
 }
 
 /// Parses a `KEY=VALUE` argument.
@@ -347,6 +334,18 @@ mod tests {
         let config = ConfigText { name: "f.toml".to_owned(), text, overrides: Vec::new() };
         let error = config.forager().expect_err("these keys belong to the manifest").to_string();
         assert!(error.contains("line 2: tools.t.retries") && error.contains("line 3: tools.t.cost_class"), "{error}");
+    }
+
+    #[test]
+    fn a_queen_has_adaptive_timeouts_unless_its_file_or_an_override_sets_one() {
+        let adapts = |text: &str, overrides| {
+            let config = ConfigText { name: "q.toml".to_owned(), text: text.to_owned(), overrides };
+            config.queen().expect("it is valid").1.adaptive_timeouts
+        };
+        let unset = QueenConfig::example().print_without_timeouts(&QueenOptions::default());
+        assert!(adapts(&unset, Vec::new()));
+        assert!(!adapts(&unset, vec![("raft.election_timeout_max".to_owned(), "300ms".to_owned())]));
+        assert!(!adapts(&QueenConfig::example().print(), Vec::new()));
     }
 
     #[test]

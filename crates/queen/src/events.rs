@@ -5,6 +5,7 @@ mod document;
 mod ring;
 
 use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
@@ -38,6 +39,7 @@ struct Parts {
     head: watch::Sender<LogIndex>,
     /// Wakes the requests that wait for a graph to finish.
     waiters: Mutex<BTreeMap<GraphNo, watch::Sender<()>>>,
+    sweep_above: AtomicUsize,
 }
 
 /// Reads events from a position onwards. Fails once the next events have been evicted.
@@ -58,7 +60,7 @@ impl Events {
 
     fn from(floor: LogIndex) -> Self {
         let (ring, head) = (Mutex::new(Ring::new(floor)), watch::Sender::new(floor));
-        Self(Arc::new(Parts { ring, head, waiters: Mutex::default() }))
+        Self(Arc::new(Parts { ring, head, waiters: Mutex::default(), sweep_above: AtomicUsize::new(0) }))
     }
 
     /// The log index of the last entry whose events were buffered.
@@ -85,8 +87,9 @@ impl Events {
     pub(crate) fn watch_graph(&self, graph: GraphNo) -> watch::Receiver<()> {
         let mut waiters = self.0.waiters.lock().unwrap_or_else(PoisonError::into_inner);
         // Abandoned entries are removed only as the map doubles, so that a wait costs no more beside many others.
-        if waiters.len().is_power_of_two() {
+        if waiters.len() > self.0.sweep_above.load(Ordering::Relaxed) {
             waiters.retain(|_, waiter| waiter.receiver_count() > 0);
+            self.0.sweep_above.store(2 * waiters.len(), Ordering::Relaxed);
         }
         waiters.entry(graph).or_insert_with(|| watch::Sender::new(())).subscribe()
     }

@@ -91,11 +91,10 @@ impl Drafting {
     /// Starts drafts for the uploads that `entry` completed, and drops the drafts of removed uploads. Call after
     /// applying `entry`.
     pub(crate) fn on_applied(&self, index: LogIndex, entry: &Entry) {
-        let mut started = self.started();
-        if !started.is_empty() {
-            self.feed.read(|state| started.retain(|upload, _| state.is_uploading(*upload)));
+        let uploads: Vec<u64> = self.started().keys().copied().collect();
+        for upload in uploads.into_iter().filter(|upload| !self.feed.read(|state| state.is_uploading(*upload))) {
+            let _freed_outside_the_lock = self.started().remove(&upload);
         }
-        drop(started);
         for command in &entry.commands {
             let Command::Upload { upload, parts, .. } = command else { continue };
             let complete = self.feed.read(|state| state.uploaded(*upload, *parts));
@@ -143,7 +142,7 @@ impl Drafting {
 
     /// Drops all drafts, after a snapshot at index `applied` has replaced the state.
     pub(crate) fn clear(&self, applied: LogIndex) {
-        self.started().clear();
+        let _freed_outside_the_lock = std::mem::take(&mut *self.started());
         self.checked_index.store(applied.0, Ordering::Release);
     }
 

@@ -5,6 +5,7 @@
 //! frames over a [`Net`](antfarm_env::Net). This crate's `DESIGN.md` states what is durable when.
 
 pub mod backup;
+mod blocking;
 mod bootstrap;
 mod checkpoints;
 mod codec;

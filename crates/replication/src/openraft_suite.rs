@@ -16,6 +16,7 @@ use openraft::testing::log::{StoreBuilder, Suite};
 use openraft::{OptionalSend, StorageError};
 use tempfile::TempDir;
 
+use crate::blocking::SlowDrop;
 use crate::feed::Feed;
 use crate::log_store::LogStore;
 use crate::membership::Removed;
@@ -67,7 +68,7 @@ impl SuiteAdapter {
         while let Some(chunk) = reader.next_chunk().map_err(io::Error::other)? {
             writer.write(&chunk).map_err(io::Error::other)?;
         }
-        Ok(SnapshotContent::Received(Box::new(writer)))
+        Ok(SnapshotContent::Received(SlowDrop::new(writer)))
     }
 }
 

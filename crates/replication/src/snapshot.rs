@@ -11,6 +11,7 @@ use antfarm_storage::{SnapshotFile, SnapshotFiles, SnapshotReader, SnapshotWrite
 use openraft::RaftSnapshotBuilder;
 use serde::{Deserialize, Serialize};
 
+use crate::blocking::SlowDrop;
 use crate::codec::{self, Kind};
 use crate::compaction::Compaction;
 use crate::durations::Durations;
@@ -22,7 +23,7 @@ pub(crate) enum SnapshotContent {
     /// A complete snapshot file on disk.
     File(SnapshotFile),
     /// A snapshot received from a peer. It is complete and verified, but stays a temporary file until it is installed.
-    Received(Box<SnapshotWriter>),
+    Received(SlowDrop<SnapshotWriter>),
     /// No snapshot was written, for lack of disk space.
     Skipped,
 }

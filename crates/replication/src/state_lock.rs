@@ -6,7 +6,7 @@ use std::cell::Cell;
 use std::sync::{Condvar, Mutex, PoisonError, RwLock, RwLockReadGuard};
 use std::time::Duration;
 
-use crate::tasks::may_block;
+use crate::blocking::may_block;
 
 /// How long a reader blocks its tokio worker before the worker's other tasks move to another thread. Applying most
 /// entries takes far less time.

@@ -13,6 +13,7 @@ use futures_util::{Stream, TryStreamExt};
 use openraft::storage::{EntryResponder, RaftStateMachine};
 use openraft::{EntryPayload, OptionalSend};
 
+use crate::blocking::may_block;
 use crate::checkpoints::Checkpoints;
 use crate::compaction::Compaction;
 use crate::drafts::Drafting;
@@ -24,7 +25,6 @@ use crate::raft_id::RaftId;
 use crate::record::invalid;
 use crate::repair;
 use crate::snapshot::{self, RaftSnapshot, SnapshotBuilder, SnapshotContent};
-use crate::tasks::may_block;
 use crate::types::{EntryOutcome, LogId, Payload, SnapshotMeta, StoredMembership, Types};
 
 /// An operation that delays other entries for longer than this is logged.
@@ -248,7 +248,7 @@ impl RaftStateMachine<Types> for StateMachine {
             SnapshotContent::Received(writer) => {
                 let last = meta.last_log_id.map_or(0, |last| last.index);
                 tracing::debug!(last, "installing a snapshot");
-                self.env.blocking(move || writer.finish()).await.map_err(io::Error::other)?
+                self.env.blocking(move || writer.into_inner().finish()).await.map_err(io::Error::other)?
             }
         };
         let files = self.files.clone();
@@ -261,7 +261,7 @@ impl RaftStateMachine<Types> for StateMachine {
         }
         let applied = state.applied().index;
         let former = may_block(|| self.feed.install(state));
-        self.drafting.clear(applied);
+        may_block(|| self.drafting.clear(applied));
         self.free(former);
         self.last = meta.last_log_id;
         self.membership = Arc::new(meta.last_membership.clone());

@@ -9,9 +9,9 @@ use antfarm_planted::{Bug, planted};
 use antfarm_storage::{Bounds, Clock, Fact, LogEngine, OnDurable, QueueLength, Record, StorageError, SyncTimes};
 use tokio::sync::watch;
 
+use crate::blocking::may_block;
 use crate::disk_watch::DiskWatch;
 use crate::error::Failure;
-use crate::tasks::may_block;
 
 /// A log engine that publishes its first fatal error and reports each write to the `DiskWatch`.
 pub(crate) struct WatchedEngine {

@@ -87,6 +87,12 @@ impl Shared {
 
 impl Store for Shared {
     fn read(&self, queue: &Queue, from: u64, to: u64, max_bytes: usize) -> Result<Vec<Record>, StorageError> {
+        let state = queue.readable()?;
+        if from >= state.view.first_cached() {
+            // A cached read must not wait for a removal, which waits for the disk.
+            return Ok(state.view.cached(from, state.view.extent(from, to, max_bytes).to));
+        }
+        drop(state);
         let _no_removal = self.removal.read().unwrap_or_else(PoisonError::into_inner);
         let state = queue.readable()?;
         let extent = state.view.extent(from, to, max_bytes);

@@ -1,10 +1,15 @@
 //! Tests of the token commands on `dev --secure`, and that no secret appears in logs, files, output or environments.
 
 use std::path::Path;
+use std::time::Duration;
 
+use antfarm_env::{Net, TcpNetwork};
 use antfarm_testkit::{Command, Finished, Scratch, wait_until};
+use antfarm_tls::Trust;
 use anyhow::ensure;
 use serde_json::Value;
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::time::timeout;
 
 use crate::support::dev_cluster::Dev;
 use crate::support::fixtures::GRAPH_TIMEOUT;
@@ -35,6 +40,25 @@ fn files_with_a_secret(directory: &Path) -> String {
     let mut grep = std::process::Command::new("grep");
     let grep = grep.env("LC_ALL", "C").current_dir(directory).args(["-rlsE", "aft_[0-9a-f]{64}", "."]);
     String::from_utf8(grep.output().expect("grep runs").stdout).expect("the paths are UTF-8")
+}
+
+/// Submits a graph that cannot finish, and disconnects while the queen waits for it.
+#[tokio::main(flavor = "current_thread")]
+async fn submit_and_leave(dev: &Dev) -> anyhow::Result<()> {
+    let settings = std::fs::read_to_string(dev.scratch.path("client.env"))?;
+    let secret = &settings[settings.find("aft_").expect("it has the token")..][..68];
+    let graph = "{id: left, nodes: {a: {tool: noop, requires: {absent: label}}}}";
+    let request = format!(
+        "POST /v1/graphs HTTP/1.1\r\nauthorization: Bearer {secret}\r\nantfarm-wait: 200ms\r\n\
+         content-length: {}\r\n\r\n{graph}",
+        graph.len()
+    );
+    let net = Trust::load(Some(&dev.scratch.path("ca.pem")))?.network(Net::new(TcpNetwork));
+    let mut stream = net.connect(&dev.ports.http(1).to_string()).await?;
+    stream.write_all(request.as_bytes()).await?;
+    stream.flush().await?;
+    ensure!(timeout(Duration::from_millis(100), stream.read_u8()).await.is_err(), "the queen did not wait");
+    Ok(())
 }
 
 #[test]
@@ -80,6 +104,11 @@ fn tokens_are_created_used_and_revoked_and_no_secret_leaks() {
     for line in ["by=ci method=POST path=/v1/graphs", "the request has no token", "the token ci has the role submit"] {
         assert!(logs.contains(line), "no queen logged {line:?}");
     }
+    wait_until("the audit line of a request whose client left", GRAPH_TIMEOUT, || {
+        submit_and_leave(&dev)?;
+        ensure!([1, 2, 3].map(read_log).concat().contains("request abandoned by=bootstrap method=POST"), "no line");
+        Ok(())
+    });
     let config = dev.scratch.path("queen-1/queen.toml");
     for arguments in [&["--help"][..], &["config", "print", "queen", "--config", config.to_str().expect("UTF-8")]] {
         assert!(!operator(0, arguments).stdout.contains("aft_"), "{arguments:?}");

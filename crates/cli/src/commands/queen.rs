@@ -13,7 +13,7 @@ use anyhow::Context;
 use clap::{Args, Subcommand};
 use tokio::signal::unix::{SignalKind, signal};
 
-use crate::daemon::{self, ConsensusThreads, DaemonArgs, Orphaned};
+use crate::daemon::{self, DaemonArgs, Orphaned};
 use crate::daemon::{data_dir, huge_pages, lost_disk, notify, process_fault, process_name};
 use crate::exit::Exit;
 use crate::interrupts::Interrupts;
@@ -100,16 +100,17 @@ async fn serve(run: &Run, config: QueenConfig, options: QueenOptions, mut orphan
     let interrupts = Interrupts::listen()?;
     ignore_hangups()?;
     let disk: Arc<dyn Disk> = Arc::new(SystemDisk);
-    let _lock = data_dir::acquire(&config.data_dir).context("cannot use the queen's data directory (`data_dir`)")?;
+    let lock = data_dir::acquire(&config.data_dir).context("cannot use the queen's data directory (`data_dir`)")?;
     data_dir::complete_replacement(&config.data_dir).context("cannot complete an interrupted restore")?;
     antfarm_queen::Queen::make_room(&disk, &config.data_dir).context("cannot free space on the full disk")?;
     let engine = data_dir::open_log(&config.data_dir, config.storage.engine).context("cannot open the log")?;
     let (env, net) = (Env::new(SystemEnvironment::current()), Net::new(TcpNetwork));
     let directory = config.data_dir.clone();
-    let consensus = ConsensusThreads::start()?;
+    let consensus = daemon::start_consensus_runtime()?;
+    std::mem::forget(lock); // consensus may write until the process exits
     let started = antfarm_queen::Queen::start_with_options::<SystemRuntime>(
         env,
-        consensus.env(),
+        consensus,
         engine,
         disk,
         net,

@@ -58,8 +58,8 @@ pub struct QueenOptions {
     /// The disk headroom below which submissions are refused. `None` derives it from the size of the disk.
     #[serde(rename = "storage.min_free", skip_serializing_if = "Option::is_none")]
     pub min_free: Option<Size>,
-    /// Whether a silent leader is replaced sooner while heartbeats arrive on time. It is no key: parsing sets it if the
-    /// configuration has none of the Raft timeouts.
+    /// Whether a silent leader is replaced sooner while heartbeats arrive on time. It is no key: `antfarm queen run`
+    /// sets it unless [`QueenConfig::sets_timeouts`].
     #[serde(skip)]
     pub adaptive_timeouts: bool,
     /// Whether drills may make this queen inject faults into itself.
@@ -187,8 +187,7 @@ impl QueenOptions {
                 other => options.extend(other.map(|value| (section.to_owned(), value))),
             }
         }
-        let sets_timeout = file.get("raft").is_some_and(|raft| TIMEOUTS.iter().any(|key| raft.get(key).is_some()));
-        Ok(Self { adaptive_timeouts: !sets_timeout, ..options.try_into()? })
+        options.try_into()
     }
 
     /// The options that are set, by dotted key.
@@ -257,7 +256,8 @@ mod tests {
     #[test]
     fn setting_any_raft_timeout_turns_off_adaptive_timeouts_even_at_its_default_value() {
         let text = QueenConfig::example().print_without_timeouts(&super::QueenOptions::default());
-        let parse = |set: &[_]| QueenConfig::parse_with_options(&text, set).map(|it| (it.0, it.1.adaptive_timeouts));
+        let parse =
+            |set: &[_]| QueenConfig::parse(&text, set).map(|config| (config, !QueenConfig::sets_timeouts(&text, set)));
         assert_eq!(parse(&[]), Ok((QueenConfig::example(), true)));
         for (key, default) in super::TIMEOUTS.into_iter().zip(["50ms", "150ms", "300ms"]) {
             assert_eq!(parse(&[(format!("raft.{key}"), default.to_owned())]), Ok((QueenConfig::example(), false)));

@@ -4,6 +4,7 @@ use std::fmt;
 
 use toml::{Table, Value};
 
+use super::options::TIMEOUTS;
 use super::{QueenConfig, QueenOptions, check};
 
 /// The errors in a configuration. As many as possible are reported together.
@@ -26,11 +27,7 @@ impl QueenConfig {
         overrides: &[(String, String)],
     ) -> Result<(Self, QueenOptions), InvalidConfig> {
         let one = |error: String| InvalidConfig(vec![error]);
-        let mut table: Table = text.parse().map_err(|error: toml::de::Error| one(error.to_string()))?;
-        expand_raft_shorthand(&mut table);
-        for (key, value) in overrides {
-            set(&mut table, key, value).map_err(one)?;
-        }
+        let mut table = overridden(text, overrides).map_err(one)?;
         check_ids(&table).map_err(one)?;
         default_listen_addresses(&mut table).map_err(one)?;
         let mistyped = |error: toml::de::Error| one(error.to_string().trim_end().to_owned());
@@ -39,6 +36,19 @@ impl QueenConfig {
         let errors = check::errors(&config, &options);
         if errors.is_empty() { Ok((config, options)) } else { Err(InvalidConfig(errors)) }
     }
+
+    /// Whether a configuration names `raft.heartbeat` or an election timeout, even with its default value.
+    pub fn sets_timeouts(text: &str, overrides: &[(String, String)]) -> bool {
+        let table = overridden(text, overrides).unwrap_or_default();
+        table.get("raft").is_some_and(|raft| TIMEOUTS.iter().any(|key| raft.get(key).is_some()))
+    }
+}
+
+fn overridden(text: &str, overrides: &[(String, String)]) -> Result<Table, String> {
+    let mut table: Table = text.parse().map_err(|error: toml::de::Error| error.to_string())?;
+    expand_raft_shorthand(&mut table);
+    overrides.iter().try_for_each(|(key, value)| set(&mut table, key, value))?;
+    Ok(table)
 }
 
 /// Expands the shorthand `raft = "ADDR"` into a table with that `address`, so that other `raft` keys can be set.

@@ -158,8 +158,15 @@ async fn a_submission_can_wait_briefly_for_its_graph_through_any_queen() {
     let cluster = Cluster::of(3, &[]).await;
     let follower = cluster.followers().await[0];
     let client = cluster.client_of(&[follower]);
-    let submit =
-        async |wait| send(&cluster, follower, Request::post("/v1/graphs").header("antfarm-wait", wait), GRAPH).await;
+    let submit = async |wait| {
+        send(
+            &cluster,
+            follower,
+            Request::post("/v1/graphs").header("antfarm-wait", wait).header("idempotency-key", "k"),
+            GRAPH,
+        )
+        .await
+    };
     assert_eq!(submit("soon").await.status(), 400);
     let began = Instant::now();
     assert_eq!(submit("1h").await.status(), 201);

@@ -18,12 +18,12 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use tokio::io::{ReadHalf, WriteHalf};
 
+use crate::blocking::may_compute;
 use crate::codec::{self, Kind};
 use crate::identity;
 use crate::lineage::LineageV2;
 use crate::raft_id::RaftId;
 use crate::record::invalid;
-use crate::tasks::may_compute;
 use crate::transport::frame::{FrameReader, MAX_FRAME_BYTES, write_frame};
 use crate::transport::inquiry::DescriptionV3;
 use crate::transport::peers::Context;

@@ -16,11 +16,11 @@ use openraft::raft::{
 };
 use openraft::{OptionalSend, RPCTypes, RaftNetworkFactory, RaftNetworkV2, StorageError};
 
+use crate::blocking::{SlowDrop, may_block};
 use crate::member::RaftMember;
 use crate::raft_id::RaftId;
 use crate::record::RepairsV3;
 use crate::snapshot::{self, RaftSnapshot, SnapshotContent, SnapshotHead};
-use crate::tasks::may_block;
 use crate::transport::append::{Appender, TRANSFER_TIMEOUT};
 use crate::transport::commit_delay::merge_empty;
 use crate::transport::convert;
@@ -111,7 +111,8 @@ impl Network {
         let SnapshotContent::File(file) = snapshot.snapshot else {
             return Err(storage_error(io::Error::other("a snapshot that is still arriving cannot be sent")));
         };
-        let (meta, mut reader) = may_block(|| snapshot::open(&self.files, &file)).map_err(storage_error)?;
+        let (meta, reader) = may_block(|| snapshot::open(&self.files, &file)).map_err(storage_error)?;
+        let mut reader = SlowDrop::new(reader);
         let begin = match RepairsV3::of(meta.last_membership.membership()) {
             None => Request::SnapshotBegin(SnapshotHead::from(&meta)),
             Some(repairs) => Request::SnapshotBeginV3(SnapshotHead::from(&meta), repairs),
@@ -119,7 +120,7 @@ impl Network {
         self.snapshot_step(begin).await?;
         let (mut bytes, mut crc) = (0, 0);
         while let Some(chunk) =
-            may_block(|| reader.next_chunk()).map_err(|error| storage_error(io::Error::other(error)))?
+            may_block(|| reader.get_mut().next_chunk()).map_err(|error| storage_error(io::Error::other(error)))?
         {
             bytes += chunk.len() as u64;
             crc = crc32c::crc32c_append(crc, &chunk);
@@ -166,11 +167,11 @@ impl RaftNetworkV2<Types> for Network {
         }
     }
 
-    fn stream_append<'s, S>(
-        &'s mut self,
+    fn stream_append<S>(
+        &mut self,
         requests: S,
         option: RPCOption,
-    ) -> BoxFuture<'s, Result<BoxStream<'s, Result<StreamAppendResult<Types>, RPCError<Types>>>, RPCError<Types>>>
+    ) -> BoxFuture<'_, Result<BoxStream<'_, Result<StreamAppendResult<Types>, RPCError<Types>>>, RPCError<Types>>>
     where
         S: Stream<Item = AppendEntriesRequest<Types>> + OptionalSend + Unpin + 'static,
     {

@@ -17,6 +17,7 @@ use tokio::io::WriteHalf;
 use tokio::sync::{Semaphore, mpsc, oneshot, watch};
 use tokio::time::{Instant, sleep, timeout};
 
+use crate::blocking::may_compute;
 use crate::codec::{self, Kind};
 use crate::drafts::Drafting;
 use crate::election::Voter;
@@ -26,7 +27,6 @@ use crate::raft_id::RaftId;
 use crate::record::RepairsV3;
 use crate::repair::Describer;
 use crate::state_machine::StateMachine;
-use crate::tasks::may_compute;
 use crate::transport::convert;
 use crate::transport::frame::write_frame;
 use crate::transport::hello::{self, Accepted, Connection, HandshakeError, Refusal};

@@ -14,7 +14,7 @@ use antfarm_env::{Identity, Peer};
 use antfarm_model::{MemberId, TokenRole};
 use axum::extract::{MatchedPath, Request};
 use axum::http::request::Parts;
-use axum::http::{HeaderValue, Method, header};
+use axum::http::{HeaderValue, Method, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 
 use super::authenticate::{Caller, Denial, Unauthenticated};
@@ -63,21 +63,37 @@ async fn run(api: Api, operation: Operation, handler: Handler, request: Request)
     if let Err(denial) = api.check_caller() {
         return api.deny(&parts, denial);
     }
-    let response = handler.run(api.clone(), Request::from_parts(parts.clone(), body)).await;
     let is_read = operation.method() == Method::GET;
+    let is_audited = !is_read || matches!(operation, Operation::Backup | Operation::ReadBackup);
+    let mut audit =
+        Audit { caller: api.caller.as_ref().filter(|_| is_audited), operation, parts: &parts, status: None };
+    let mut response = handler.run(api.clone(), Request::from_parts(parts.clone(), body)).await;
     // A read can wait for a minute, during which the token may expire or be revoked.
     if is_read && let Err(denial) = api.check_caller() {
-        return api.deny(&parts, denial);
+        response = api.deny(&parts, denial);
     }
-    if let Some(caller) =
-        api.caller.as_ref().filter(|_| !is_read || matches!(operation, Operation::Backup | Operation::ReadBackup))
-    {
-        // The path of a failed request may hold anything, even a secret given in place of a name.
-        let path = if response.status().is_success() { parts.uri.path() } else { operation.path() };
-        let (by, method, status) = (&caller.name, &parts.method, response.status().as_u16());
-        tracing::info!(target: "antfarm_audit", %by, %method, %path, status, peer = %peer_of(&parts), "request handled");
-    }
+    audit.status = Some(response.status());
     response
+}
+
+/// Logs a request when dropped, because a change can take effect even if its client disconnects.
+struct Audit<'a> {
+    /// `None` if the request is not logged.
+    caller: Option<&'a Caller>,
+    operation: Operation,
+    parts: &'a Parts,
+    status: Option<StatusCode>,
+}
+
+impl Drop for Audit<'_> {
+    fn drop(&mut self) {
+        let Self { caller: Some(caller), operation, parts, status } = self else { return };
+        // The path of a failed request may hold anything, even a secret given in place of a name.
+        let path = if status.is_some_and(|it| it.is_success()) { parts.uri.path() } else { operation.path() };
+        let (by, method, status) = (&caller.name, &parts.method, status.map(|it| it.as_u16()));
+        let end = if status.is_some() { "handled" } else { "abandoned" };
+        tracing::info!(target: "antfarm_audit", %by, %method, %path, status, peer = %peer_of(parts), "request {end}");
+    }
 }
 
 fn operation_of(request: &Parts) -> Option<Operation> {

@@ -22,6 +22,7 @@ use super::forward::{FORWARDED, ForwardFailure};
 use super::handler::Handler;
 use super::problem::{EXPIRED, Kind, NOT_LEADING, Problem, is_inconclusive};
 use crate::api::Api;
+use crate::api::resources::graphs::submit::requested_wait;
 
 /// Base timeout for finding a leader; the measured failover time is added to it. It allows several elections, but still
 /// lets a client fail within 4 s, including 2 s spent trying the other queens.
@@ -87,6 +88,10 @@ pub(crate) async fn at_leader(
     let _watcher = waits.then(|| api.admit_watcher()).transpose()?;
     if is_stale_read(request.method(), request.uri()) {
         return Ok(next.run(api, request).await);
+    }
+    if operation == Operation::SubmitGraph {
+        // The header is no part of a request's identity, so its error must not be remembered with the key.
+        requested_wait(request.headers())?;
     }
     let (parts, body) = request.into_parts();
     let buffered = api.read_body(&parts.headers, body, route.body).await?;

@@ -14,6 +14,7 @@ use openraft::storage::{RaftSnapshotBuilder as _, RaftStateMachine as _};
 use openraft::{EntryPayload, OptionalSend, RaftNetworkFactory, RaftNetworkV2};
 
 use super::*;
+use crate::blocking::SlowDrop;
 use crate::feed::Feed;
 use crate::lineage::Lineage;
 use crate::log_store::LogStore;
@@ -115,7 +116,7 @@ async fn snapshot_at(index: u64, into: &SnapshotFiles) -> RaftSnapshot {
     while let Some(chunk) = reader.next_chunk().expect("it was just written") {
         writer.write(&chunk).expect("it is in memory");
     }
-    RaftSnapshot { meta, snapshot: SnapshotContent::Received(Box::new(writer)) }
+    RaftSnapshot { meta, snapshot: SnapshotContent::Received(SlowDrop::new(writer)) }
 }
 
 /// A stub network, because a follower sends no requests.

@@ -12,7 +12,7 @@ use axum::body::Body;
 use axum::extract::Path;
 use axum::http::{HeaderMap, StatusCode};
 use futures_util::future::join_all;
-use tokio::time::Instant;
+use tokio::time::{Instant, timeout_at};
 
 use super::drill_id;
 use crate::api::Api;
@@ -24,6 +24,9 @@ const MAX_BODY_BYTES: u64 = 4 << 10;
 
 /// Base timeout of a health request to another voter. It is extended by the measured network latency.
 const PEER_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// How long a follower may take to apply the start of a drill that the leader has acknowledged.
+const START_TIMEOUT: Duration = Duration::from_millis(100);
 
 pub(crate) async fn inject(
     api: Api,
@@ -46,6 +49,10 @@ pub(crate) async fn inject(
     if kind == FaultKind::LoseDisk {
         api.check_repairable().await?;
     }
+    let (mut applied, deadline) = (api.shared.replica.applied(), Instant::now() + START_TIMEOUT);
+    while api.shared.replica.read(|state| state.drill().is_none_or(|one| one.id != drill))
+        && matches!(timeout_at(deadline, applied.changed()).await, Ok(Ok(())))
+    {}
     if !api.shared.replica.read(|state| state.drill().is_some_and(|one| one.id == drill && one.outcome.is_none())) {
         return Err(Refusal::DrillNotRunning(drill).into());
     }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use antfarm_api::views::{CountsView, WarningView};
 use antfarm_model::document::{self, Format, Listed, ReadOptions, Tree};
-use antfarm_model::{Fault, GraphDefinition, Limits, Name, SHELL_TOOL, ToolNo, WallTime};
+use antfarm_model::{Fault, GraphDefinition, Limits, Name, SHELL_TOOL, Span, ToolNo, WallTime};
 use antfarm_planted::{Bug, planted};
 use antfarm_scheduler::{ForagerState, GraphSource};
 use axum::http::{HeaderMap, StatusCode, header};
@@ -15,7 +15,6 @@ use super::approvers::Approvers;
 use super::requests::Requests;
 use super::resubmit::was_removed;
 use super::upload::{acquire_permit, part_bytes};
-use super::wait_time;
 use crate::api::http::extract::Params;
 use crate::api::http::prefix;
 use crate::api::http::problem::{Kind, Problem};
@@ -37,8 +36,7 @@ pub(crate) async fn submit(
 ) -> Result<Response, Problem> {
     let limits = api.shared.settings.current().limits;
     let options = read_options(&headers, query)?;
-    let wait =
-        headers.get(antfarm_api::headers::WAIT).map(|it| wait_time(it.to_str().unwrap_or_default())).transpose()?;
+    let wait = requested_wait(&headers)?;
     let has_bundle = options.bundle.is_some();
     if !api.shared.capacity.can_parse(&body) {
         let (member, size) = (api.shared.config.id, format_size(body.len() as u64));
@@ -82,13 +80,21 @@ pub(crate) async fn submit(
     if let Some(wait) = wait
         && let Ok(graph) = api.graph_number(&id)
     {
-        api.wait_for_end(graph, wait.min(MAX_WAIT)).await;
+        api.wait_for_end(graph, wait).await;
     }
     let warning = |Fault { path, message, .. }| WarningView { path, message };
     let warnings = warnings.into_iter().map(warning).collect();
     let view = api.submitted_view(&id, warnings).await?;
     let status = if new { StatusCode::CREATED } else { StatusCode::OK };
     Ok((status, [(header::LOCATION, format!("{}/v1/graphs/{id}", prefix::of(&headers)))], view).into_response())
+}
+
+/// Reads the `Antfarm-Wait` header.
+pub(crate) fn requested_wait(headers: &HeaderMap) -> Result<Option<Duration>, Problem> {
+    let Some(value) = headers.get(antfarm_api::headers::WAIT) else { return Ok(None) };
+    let span = value.to_str().unwrap_or_default().parse::<Span>();
+    let span = span.map_err(|error| Problem::bad_request(format!("invalid Antfarm-Wait header: {error}")))?;
+    Ok(Some(span.to_std().min(MAX_WAIT)))
 }
 
 /// Takes the format from `Content-Type`, and `id`, `bundle` and `param.NAME` from the query.

@@ -73,7 +73,7 @@ impl KeeperLevel {
 
     /// The highest level of the queen-forager protocol that a forager may offer while its keeper has this level.
     pub(crate) fn protocol_level(self) -> ProtocolLevel {
-        ProtocolLevel(self.0).min(ProtocolLevel::LATEST)
+        if self.supports_workers() { ProtocolLevel::LATEST } else { ProtocolLevel(self.0).min(ProtocolLevel::V2) }
     }
 }
 

@@ -126,7 +126,7 @@ mod tests {
         let text = "name = 'f'\ndata_dir = 'd'\nqueens = ['q:1']\nbuiltin_tools = false\n\
                     [tools.t]\ncommand = ['a']\npersistent = true";
         let (config, options) = ForagerConfig::parse_with_options(text).expect("it is valid");
-        for (level, is_offered) in [("1", false), ("2", false), ("5", true)] {
+        for (level, is_offered) in [("1", false), ("2", false), ("4", false), ("5", true)] {
             let keeper = KeeperLevel::negotiate(Some(level));
             assert_eq!(Tools::of(&config, &options, None, keeper).names().len(), usize::from(is_offered));
             assert_eq!(keeper.protocol_level() >= ProtocolLevel::V3, is_offered, "persistent nodes need level 3");

@@ -5,11 +5,13 @@ use std::time::Duration;
 use antfarm_client::Page;
 use antfarm_client::views::ToolDefinition;
 use antfarm_model::document::ManifestDocument;
-use antfarm_model::{CostClass, EffectClass, FeatureLevel, Manifest, Name, Order};
+use antfarm_model::{CostClass, EffectClass, FeatureLevel, Manifest, Name, Order, ProtocolLevel};
+use antfarm_protocol::{Extension, QueenMessage};
 use serde_json::json;
 use tokio::time::sleep;
 
 use crate::cluster::{Cluster, read, refused};
+use crate::forager::{Forager, hello};
 
 #[tokio::test(start_paused = true)]
 async fn a_manifest_can_be_created_updated_and_deleted() {
@@ -103,4 +105,25 @@ async fn tool_limits_graph_constraints_and_fair_order_require_feature_level_2() 
     sleep(Duration::from_secs(10)).await;
     assert_eq!(cluster.stored_settings(2).map(|settings| settings.order), Some(Order::Fair));
     assert!(!status().await.contains("ignores"), "{}", status().await);
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_leader_marks_only_the_attempts_that_need_a_slot() {
+    for (effects, needs_slot) in [(EffectClass::Guarded, false), (EffectClass::Irrevocable, true)] {
+        let cluster = Cluster::of(1, &[]).await;
+        let manifest = Manifest { effects, ..Manifest::new(Name::new("echo").expect("a name"), CostClass::Io) };
+        cluster.client().put_tool(&ManifestDocument::from(&manifest)).await.expect("it is valid");
+        let mut forager = Forager::connect_at_level(&cluster, 1, ProtocolLevel::V3).await;
+        forager.send(hello("f")).await;
+        cluster.submit("g").await;
+        let mut is_marked = false;
+        loop {
+            let (extension, messages) = forager.frame().await;
+            is_marked |= matches!(extension, Some(Extension::NeedsSlot(_)));
+            if messages.iter().any(|message| matches!(message, QueenMessage::Assign(_))) {
+                break;
+            }
+        }
+        assert_eq!(is_marked, needs_slot, "{effects:?}");
+    }
 }

@@ -21,10 +21,7 @@ pub fn recalls(state: &State, liveness: &Liveness) -> Vec<(ForagerNo, AttemptId)
     if holders.is_empty() {
         return recalled;
     }
-    for class in CostClass::ALL
-        .into_iter()
-        .filter(|class| state.index.ready.pools(*class).are_all_throttled(&state.index.throttle))
-    {
+    for class in CostClass::ALL.into_iter().filter(|class| state.index.ready.pools(*class).open().is_empty()) {
         let available = state.foragers().filter(|forager| liveness.accepts_work(forager));
         let free_slots = available.map(|forager| (forager, forager.free(class, &[0; CLASSES])));
         let mut idle: Vec<(&Forager, u32)> = free_slots.filter(|(_, free)| *free > 0).collect();

@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use antfarm_model::{CostClass, EffectClass, ToolNo};
+use antfarm_model::{CostClass, ToolNo};
 
 use super::forager_set::ForagerSet;
 use super::free::FreeSlots;
@@ -96,11 +96,6 @@ impl Pools {
         &self.all[id]
     }
 
-    /// Whether a limit holds back every ready instance of the class, if there is any.
-    pub(crate) fn are_all_throttled(&self, throttle: &Throttle) -> bool {
-        self.open.is_empty() && self.all.keys().all(|id| id.is_throttled(throttle))
-    }
-
     /// The shared id of a subqueue's pool.
     pub(super) fn id_for(&self, subqueue: &SubqueueId, inputs: PoolInputs<'_>) -> Arc<PoolId> {
         let foragers = inputs.offers.matching(subqueue);
@@ -183,8 +178,8 @@ impl PoolInputs<'_> {
         if self.throttle.holds_graph(graph) {
             return Cap::Reached;
         }
-        let mut tools = self.core.graphs.get(&graph).into_iter().flat_map(|graph| graph.shape.possible_tools());
-        let may_be_irrevocable = tools.any(|it| it.tool == subqueue.tool && it.effects == EffectClass::Irrevocable);
+        let may_be_irrevocable =
+            self.core.graphs.get(&graph).is_some_and(|it| it.shape.may_be_irrevocable(subqueue.tool));
         Cap::Below { may_be_irrevocable }
     }
 

@@ -277,7 +277,7 @@ impl ReadyQueues {
         let head = QueueItem { deadline, instance: id };
         let mut before = 0;
         let earlier = self.subqueues(CostClass::ALL[class]).take_while(|(front, _)| **front < head);
-        for (_, subqueue) in earlier.filter(|(_, subqueue)| !throttle.is_throttled(subqueue)).take(bound) {
+        for (_, subqueue) in earlier.take(bound).filter(|(_, subqueue)| !throttle.is_throttled(subqueue)) {
             before += self
                 .iter_subqueue(CostClass::ALL[class], subqueue)
                 .take_while(|other| *other < head)

@@ -11,13 +11,13 @@ mod part;
 mod spec;
 mod tools;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::sync::{Arc, LazyLock};
 
 use antfarm_model::{
     Backoff, Control, EffectClass, GraphDefinition, Labels, Name, NodeNo, NodeOptions, OnCancel, OnDeadline, OnFailure,
-    Span, WallTime, When,
+    Span, ToolNo, WallTime, When,
 };
 
 use super::ids::Instances;
@@ -56,6 +56,8 @@ pub struct Shape {
     tools: Vec<ToolUse>,
     /// The shell tool's settings for each pair of classes. Empty unless a node may set its own.
     shell_variants: Box<[ToolUse]>,
+    /// Derived from `tools` and the nodes' own effect classes.
+    irrevocable_tools: BTreeSet<ToolNo>,
     tool_names: Vec<Name>,
     max_parallel: Option<u32>,
     on_cancel: OnCancel,

@@ -97,6 +97,8 @@ fn prefetched_work_is_recalled_only_if_another_forager_has_the_required_labels()
     assert_eq!(recalls(&cluster.state, &cluster.liveness), []);
     cluster.label(y, &[("gpu", "a100")]);
     assert_eq!(recalls(&cluster.state, &cluster.liveness).len(), 1);
+    cluster.submit("{id: h, nodes: {a: {tool: work, requires: {gpu: none}}}}").expect("it is valid");
+    assert_eq!(recalls(&cluster.state, &cluster.liveness).len(), 1, "no forager can take that node instead");
 }
 
 #[test]

@@ -1,5 +1,6 @@
 //! The part of a shape that depends only on the submitted graph, not on tool manifests.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use antfarm_model::{GraphDefinition, Labels, Name, NodeNo, WallTime};
@@ -28,6 +29,7 @@ impl Outline {
             graph: GraphSpec { id, on_failure, on_deadline },
             tools: Vec::new(),
             shell_variants: Box::default(),
+            irrevocable_tools: BTreeSet::new(),
             tool_names,
             max_parallel,
             on_cancel,
@@ -76,7 +78,7 @@ impl Outline {
         }
         unknown.sort_unstable();
         shape.tools = uses;
-        shape.derive_shell_variants();
+        shape.derive_from_tools();
         if unknown.is_empty() { Ok(shape) } else { Err(unknown) }
     }
 }

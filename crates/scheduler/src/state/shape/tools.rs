@@ -83,6 +83,11 @@ impl Shape {
         self.tools.iter().chain(&self.shell_variants)
     }
 
+    /// Whether a node with this tool may be irrevocable, also in a child that has not started. O(log tools).
+    pub(crate) fn may_be_irrevocable(&self, tool: ToolNo) -> bool {
+        self.irrevocable_tools.contains(&tool)
+    }
+
     /// The graph's distinct tools.
     pub fn tools(&self) -> &[ToolUse] {
         &self.tools
@@ -91,21 +96,26 @@ impl Shape {
     /// Sets the disconnect graces of the graph's tools.
     pub(crate) fn set_graces(&mut self, graces: &BTreeMap<ToolNo, Span>) {
         self.tools.iter_mut().for_each(|used| used.disconnect_grace = graces.get(&used.tool).copied());
-        self.derive_shell_variants();
+        self.derive_from_tools();
     }
 
     /// Sets the default request of one of the graph's tools.
     pub(crate) fn set_default_request(&mut self, tool: ToolNo, resources: Arc<Resources>) -> Option<()> {
         self.tools.iter_mut().find(|used| used.tool == tool)?.resources = Some(resources);
-        self.derive_shell_variants();
+        self.derive_from_tools();
         Some(())
     }
 
     /// Must follow every change to `tools`. O(kinds) if the graph uses the shell tool.
-    pub(super) fn derive_shell_variants(&mut self) {
+    pub(super) fn derive_from_tools(&mut self) {
+        let irrevocable = self.tools.iter().filter(|used| used.effects == EffectClass::Irrevocable);
+        self.irrevocable_tools = irrevocable.map(|used| used.tool).collect();
         let is_shell = |name: &Name| name.as_str() == SHELL_TOOL;
         let Some(shell) = self.tool_names.iter().position(is_shell).and_then(|at| self.tools.get(at)) else { return };
         // A node without a tool may be a sub-graph, whose nodes are not known yet.
+        if self.root.kinds.iter().any(|kind| kind.run.effects == Some(EffectClass::Irrevocable) || kind.tool.is_err()) {
+            self.irrevocable_tools.insert(shell.tool);
+        }
         if self.root.kinds.iter().any(|kind| kind.run.has_classes() || kind.tool.is_err()) {
             let variant = |class, effects| {
                 let disconnect_grace = shell.disconnect_grace.filter(|_| effects == EffectClass::Guarded);

@@ -1,4 +1,5 @@
 # shellcheck shell=bash
+# shellcheck disable=SC2154 # common.sh sets `unit`
 # shellcheck disable=SC2016 # the programs expand their own variables
 # The kernel limits attempts with a request, the unit limits the others, and programs outlive their forager in cgroups.
 
@@ -16,7 +17,7 @@ check() {
 
   submit unlimited 'exec dd if=/dev/zero of=/dev/null bs=1900M count=1'
   fails_with unlimited 'signal 9'
-  grep -q '^oom [1-9]' $unit/memory.events.local
+  grep -q '^oom [1-9]' "$unit"/memory.events.local
   for role in queen forager; do has $role NRestarts 0; done
 
   kills_other_users

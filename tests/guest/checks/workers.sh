@@ -1,4 +1,5 @@
 # shellcheck shell=bash
+# shellcheck disable=SC2154 # common.sh sets `unit`
 # A persistent worker keeps its cgroup and its limits between attempts, also while its forager restarts.
 
 check() {
@@ -15,7 +16,7 @@ END
   local options='persistent: true, effects: pure, resources: {cpus: 0.5, memory: 64MiB}'
   runs 'exec /srv/jobs/worker' "$options, args: 'setsid sleep 600 &'"
   is_limited
-  same "$(cat $unit/attempt-*/cgroup.procs)" "$(< /srv/jobs/starts)"
+  same "$(cat "$unit"/attempt-*/cgroup.procs)" "$(< /srv/jobs/starts)"
 
   signal forager KILL
   await has_restarted forager 1

@@ -7,8 +7,11 @@ use crate::history::Record;
 use crate::random::Random;
 use crate::sim;
 
-/// The seeds whose histories are mutated.
-const SEEDS: [u64; 4] = [1, 2, 3, 4];
+/// The least number of histories that are mutated.
+const MIN_HISTORIES: usize = 5;
+
+/// Further seeds run until every kind of record has occurred, because rare kinds depend on the timing of faults.
+const MAX_SEEDS: u64 = 40;
 
 /// The maximum number of tries for a mutant to be caught. In a busy history, not every mutation causes a violation. The
 /// limit is large, because histories change with the code and some mutants rarely apply.
@@ -66,15 +69,18 @@ const INAPPLICABLE: &[(&str, &str)] = &[
 
 #[test]
 fn checkers_catch_mutations_of_simulated_histories() {
-    let runs = SEEDS.map(sim::history).into_iter().chain([sim::history_with_snapshot()]);
-    let histories: Vec<_> =
-        runs.map(|evidence| History { records: evidence.records, ledger: evidence.ledger }).collect();
+    let mut runs = std::iter::once(sim::history_with_snapshot()).chain((1..=MAX_SEEDS).map(sim::history));
+    let (mut histories, mut unwritten) = (Vec::new(), WRITTEN.iter().copied().collect::<BTreeSet<_>>());
+    while histories.len() < MIN_HISTORIES || !unwritten.is_empty() {
+        let evidence = runs.next().unwrap_or_else(|| panic!("no simulated history contains {unwritten:?}"));
+        for record in &evidence.records {
+            unwritten.remove(kind(record).as_str());
+        }
+        histories.push(History { records: evidence.records, ledger: evidence.ledger });
+    }
     for history in &histories {
         assert_eq!(check_evidence(&history.clone().evidence()).first().map(ToString::to_string), None);
     }
-    let written: BTreeSet<String> = histories.iter().flat_map(|history| &history.records).map(kind).collect();
-    let unwritten: Vec<_> = WRITTEN.iter().filter(|kind| !written.contains(**kind)).collect();
-    assert!(unwritten.is_empty(), "no simulated history contains {unwritten:?}");
     let expected = all().into_iter().filter(|mutant| !INAPPLICABLE.contains(&(mutant.property, mutant.what)));
     let expected = expected.chain(super::schedules::MUTANTS);
     let missed = expected

@@ -119,7 +119,9 @@ impl EventLoop {
         if result.is_ok() && is_handover && !releasable.is_empty() {
             self.attempts.keeper().forget(releasable);
         }
-        if !is_handover {
+        if is_handover {
+            self.attempts.keeper().detach().await;
+        } else {
             self.attempts.close_files().await;
         }
         drop(data_lock);

@@ -84,6 +84,7 @@ enum Command {
     Send(Box<KeeperRequest>),
     Log { attempt: AttemptRef, request: LogRequest },
     Shutdown(oneshot::Sender<()>),
+    Detach(oneshot::Sender<()>),
 }
 
 impl KeeperClient {
@@ -162,6 +163,15 @@ impl KeeperClient {
         }
     }
 
+    /// Stops the client once the keeper has read all requests. It discards unread ones when the next forager attaches.
+    pub(crate) async fn detach(&self) {
+        let (done, is_done) = oneshot::channel();
+        self.submit(Command::Detach(done));
+        if tokio::time::timeout(EXIT_TIMEOUT, is_done).await.is_err() {
+            tracing::warn!("the keeper does not respond; attempts that it has not received will be interrupted");
+        }
+    }
+
     fn submit(&self, command: Command) {
         // A closed channel is expected after `shut_down` or when the runtime stops, so only a full channel is an error.
         if let Err(mpsc::error::TrySendError::Full(_)) = self.commands.try_send(command) {
@@ -222,6 +232,7 @@ impl Client {
                     let _ = done.send(()); // the caller may have timed out
                     return;
                 }
+                Input::Command(Some(Command::Detach(_done))) => return self.await_receipt().await,
                 Input::Event(Some(event)) => self.handle_event(event).await,
                 Input::Event(None) => self.handle_loss().await,
                 Input::Lease => self.send_lease(),
@@ -420,6 +431,16 @@ impl Client {
         // Clear each program's `guarded` flag, so that it is not killed again. Its attempt ends when the keeper reports
         // its exit or dies.
         self.programs.values_mut().filter(|program| is_due(program)).for_each(|program| program.guarded = false);
+    }
+
+    /// Waits for the reply to a numbered request. Other events are dropped, because the next forager gets them again.
+    async fn await_receipt(&mut self) {
+        let (last, Some(&attempt)) = (self.next_log_read, self.programs.keys().next()) else { return };
+        self.send(&KeeperRequest::Log { request: last, attempt });
+        let Some(connection) = &mut self.connection else { return };
+        while let Some(event) = connection.channel.next().await
+            && !matches!(event, KeeperEvent::Log { request, .. } if request == last)
+        {}
     }
 
     /// Sends the keeper a shutdown request, and waits for it to exit.

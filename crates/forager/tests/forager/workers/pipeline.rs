@@ -90,7 +90,8 @@ async fn check_return(change: fn(&mut Assign)) {
     assert!(is_launched(&mut farm, change).await);
     farm.exit(ForagerHandle::hand_over).await;
     farm.restart().await;
-    let ForagerMessage::Returned(returned) = farm.session.receive().await else { panic!("it is not returned") };
+    let message = farm.session.receive().await;
+    let ForagerMessage::Returned(returned) = message else { panic!("it is not returned: {message:?}") };
     assert_eq!(returned.attempts, [attempt(farm.fence)]);
     assert!(!farm.fixture.path("ran").exists());
 }

@@ -149,3 +149,21 @@ async fn the_next_forager_finds_an_idle_worker_that_outlived_both_its_keeper_and
     farm.restart().await;
     assert!(!is_alive(worker));
 }
+
+#[tokio::test]
+async fn a_handover_waits_until_the_keeper_has_read_the_last_start() {
+    let mut farm = Farm::start().await;
+    farm.worker("t", Pure).await;
+    let keeper = farm.fixture.keeper();
+    pause(keeper);
+    let assign = farm.next(("t", "null"), Pure, "echo $$ > started; hold");
+    farm.session.send([assign]).await;
+    while !matches!(farm.session.receive().await, ForagerMessage::Accept(_)) {}
+    let mut exit = Box::pin(farm.exit(ForagerHandle::hand_over));
+    let early = tokio::time::timeout(std::time::Duration::from_millis(200), &mut exit).await;
+    resume(keeper);
+    assert!(early.is_err(), "the forager left a start unread");
+    exit.await;
+    farm.restart().await;
+    assert!(is_alive(farm.pid("started").await));
+}

@@ -6,6 +6,7 @@
 mod allocations;
 mod forager_set;
 mod free;
+mod needs;
 mod offers;
 mod open_attempts;
 mod pools;
@@ -203,10 +204,10 @@ impl Index {
                 }
             }
         }
-        let must_rematch = offers.refresh(core);
+        let changes = offers.refresh(core);
         let inputs = PoolInputs { core, offers, free, throttle, shares: shares.as_ref() };
-        if must_rematch {
-            ready.rematch(inputs);
+        if !changes.is_empty() {
+            ready.rematch(&changes, inputs);
         }
         ready.reorder(inputs);
         for tool in tools {

@@ -4,7 +4,6 @@ use antfarm_model::{CostClass, Labels, Name, ToolNo};
 
 use super::reason::{Obstacle, Reason};
 use super::{MAX_LISTED, View};
-use crate::index::{QueueItem, SubqueueId};
 use crate::machine::State;
 use crate::state::{Forager, ForagerState, InstanceId};
 
@@ -13,20 +12,15 @@ const MAX_AHEAD: usize = 10_000;
 
 impl State {
     /// The first ready instance of each subqueue of a cost class. A subqueue holds the instances that the same foragers
-    /// may run.
+    /// may run. Those that a limit holds back come last. Each item costs O(log n).
     pub fn ready_fronts(&self, class: CostClass) -> impl Iterator<Item = InstanceId> {
-        self.unthrottled_first(class).map(|(head, _)| head.instance)
+        self.index.ready.pools(class).unthrottled_first().map(|(head, _)| head.instance)
     }
 
     /// The last ready instance of each subqueue of a cost class, in the order of [`State::ready_fronts`].
     pub fn ready_backs(&self, class: CostClass) -> impl Iterator<Item = InstanceId> {
-        self.unthrottled_first(class).filter_map(move |(_, subqueue)| self.index.ready.last(class, subqueue))
-    }
-
-    fn unthrottled_first(&self, class: CostClass) -> impl Iterator<Item = (&QueueItem, &SubqueueId)> {
-        [false, true].into_iter().flat_map(move |wanted| {
-            self.index.ready.subqueues(class).filter(move |(_, it)| self.index.throttle.is_throttled(it) == wanted)
-        })
+        let ready = &self.index.ready;
+        ready.pools(class).unthrottled_first().filter_map(move |(_, subqueue)| ready.last(class, subqueue))
     }
 }
 

@@ -21,8 +21,14 @@ pub(crate) struct Offers {
     touched: Vec<ForagerNo>,
 }
 
-#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum Property {
+/// The properties of one forager before and after an entry.
+pub(super) struct OfferChange {
+    pub(super) before: BTreeSet<Property>,
+    pub(super) after: BTreeSet<Property>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Property {
     Name(Name),
     Label(Name, String),
     Files(FileSupport),
@@ -43,34 +49,29 @@ impl Offers {
         self.touched.push(forager);
     }
 
-    /// Indexes the touched foragers. Returns whether any of their properties changed.
-    pub(super) fn refresh(&mut self, core: &Core) -> bool {
+    /// Indexes the touched foragers. Returns the changes of their properties.
+    pub(super) fn refresh(&mut self, core: &Core) -> Vec<OfferChange> {
         if std::mem::replace(&mut self.store, core.files.marker) != self.store {
             self.touched.extend(core.foragers.keys());
         }
-        let mut has_changed = false;
+        let mut changes = Vec::new();
         while let Some(no) = self.touched.pop() {
             let offer = core.foragers.get(&no).map(|record| Offer::of(record, self.store));
             let [before, after] = [&self.entered.remove(&no), &offer]
                 .map(|offer| offer.iter().flat_map(Offer::properties).collect::<BTreeSet<_>>());
-            has_changed |= before != after;
             before.difference(&after).for_each(|property| leave(&mut self.foragers, property, no));
-            for property in after {
-                self.foragers.entry(property).or_default().insert(no);
+            for property in after.difference(&before) {
+                self.foragers.entry(property.clone()).or_default().insert(no);
             }
             self.entered.extend(offer.map(|offer| (no, offer)));
+            changes.extend((before != after).then_some(OfferChange { before, after }));
         }
-        has_changed
+        changes
     }
 
     /// The foragers that match a subqueue, with or without its tool; `None` if it needs only that tool.
     pub(super) fn matching(&self, subqueue: &SubqueueId) -> Option<ForagerSet> {
-        let resources = subqueue.size.iter().flat_map(|size| size.names().iter().cloned());
-        let mut sets = (subqueue.pin.iter().cloned().map(Property::Name))
-            .chain(labels(subqueue.requires.as_deref()))
-            .chain(resources.map(Property::Resource))
-            .chain((subqueue.files != FileSupport::None).then_some(Property::Files(subqueue.files)))
-            .map(|property| self.foragers.get(&property));
+        let mut sets = Property::needed_by(subqueue).map(|property| self.foragers.get(&property));
         let first = sets.next()?.cloned();
         Some(first.and_then(|first| sets.try_fold(first, |all, set| Some(all.intersect(set?)))).unwrap_or_default())
     }
@@ -78,6 +79,16 @@ impl Offers {
     /// Memory use in bytes.
     pub(super) fn bytes(&self) -> usize {
         of_map(&self.foragers) + of_map(&self.entered) + self.foragers.values().map(ForagerSet::bytes).sum::<usize>()
+    }
+}
+
+impl Property {
+    pub(super) fn needed_by(subqueue: &SubqueueId) -> impl Iterator<Item = Self> {
+        let resources = subqueue.size.iter().flat_map(|size| size.names().iter().cloned());
+        (subqueue.pin.iter().cloned().map(Self::Name))
+            .chain(labels(subqueue.requires.as_deref()))
+            .chain(resources.map(Self::Resource))
+            .chain((subqueue.files != FileSupport::None).then_some(Self::Files(subqueue.files)))
     }
 }
 

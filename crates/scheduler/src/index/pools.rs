@@ -4,6 +4,7 @@
 //! A decision rules out a pool in one step, and never sees one that no forager matches or that a limit holds back.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Bound;
 use std::sync::Arc;
 
 use antfarm_model::{CostClass, ToolNo};
@@ -21,8 +22,8 @@ use crate::state::Core;
 #[derive(Debug, Clone, Default, PartialEq)]
 pub(crate) struct Pools {
     all: BTreeMap<Arc<PoolId>, Pool>,
-    /// The pools that a forager matches and no limit holds back, by their first members.
-    open: BTreeMap<Priority, Arc<PoolId>>,
+    /// The pools of each [`Status`], by their first members.
+    by_status: [BTreeMap<Priority, Arc<PoolId>>; Status::Throttled as usize + 1],
     /// The pools with requests that a forager matches, also if a limit holds them back.
     sized: BTreeSet<Arc<PoolId>>,
 }
@@ -61,8 +62,16 @@ pub(crate) struct Pool {
     members: BTreeMap<Priority, SubqueueId>,
     /// The smallest request of each member.
     sizes: SizeMap<Priority>,
-    /// The pool's key in `Pools::open`.
-    listed: Option<Priority>,
+    /// The pool's place in `Pools::by_status`.
+    listed: Option<(Status, Priority)>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq)]
+enum Status {
+    Open,
+    Unmatched,
+    /// A limit holds the pool back, whether or not a forager matches it.
+    Throttled,
 }
 
 /// The parts of the state that determine a subqueue's pool, and whether that is open.
@@ -78,7 +87,30 @@ pub(crate) struct PoolInputs<'a> {
 impl Pools {
     /// The pools that a forager matches and no limit holds back, in the order of their first members.
     pub(crate) fn open(&self) -> &BTreeMap<Priority, Arc<PoolId>> {
-        &self.open
+        &self.by_status[Status::Open as usize]
+    }
+
+    /// All subqueues with their first instances, by priority, but those that a limit holds back last. O(log n) for each.
+    pub(crate) fn unthrottled_first(&self) -> impl Iterator<Item = (QueueItem, &SubqueueId)> {
+        self.members(&[Status::Open, Status::Unmatched]).chain(self.members(&[Status::Throttled]))
+    }
+
+    /// Merges the pools with these statuses. A pool joins once the first member of the pool before it was yielded.
+    fn members(&self, statuses: &'static [Status]) -> impl Iterator<Item = (QueueItem, &SubqueueId)> {
+        let first_pool = move |status: Status, from: Bound<Priority>| {
+            let (first, id) = self.by_status[status as usize].range((from, Bound::Unbounded)).next()?;
+            Some((*first, self.pool(id)))
+        };
+        let mut heads: BTreeMap<_, _> = statuses.iter().filter_map(|it| first_pool(*it, Bound::Unbounded)).collect();
+        std::iter::from_fn(move || {
+            let (priority, pool) = heads.pop_first()?;
+            let (member, next) = pool.member(priority);
+            heads.extend(next.map(|next| (next, pool)));
+            if let Some((status, first)) = pool.listed.filter(|(_, first)| *first == priority) {
+                heads.extend(first_pool(status, Bound::Excluded(first)));
+            }
+            Some((priority.front, member))
+        })
     }
 
     /// The pools with requests that a forager matches, also if a limit holds them back.
@@ -116,13 +148,19 @@ impl Pools {
         let pool = self.all.entry(Arc::clone(id)).or_default();
         change(pool);
         let is_matched = inputs.free.is_offered(id.tool) && !id.foragers.as_ref().is_some_and(ForagerSet::is_empty);
-        let first = pool.first().filter(|_| is_matched);
-        let listed = first.filter(|_| !id.is_throttled(inputs.throttle));
+        let status = match (id.is_throttled(inputs.throttle), is_matched) {
+            (true, _) => Status::Throttled,
+            (false, true) => Status::Open,
+            (false, false) => Status::Unmatched,
+        };
+        let listed = pool.first().map(|first| (status, first));
         if listed != pool.listed {
-            std::mem::replace(&mut pool.listed, listed).map(|before| self.open.remove(&before));
-            self.open.extend(listed.map(|priority| (priority, Arc::clone(id))));
+            if let Some((status, first)) = std::mem::replace(&mut pool.listed, listed) {
+                self.by_status[status as usize].remove(&first);
+            }
+            self.by_status[status as usize].extend(listed.map(|(_, first)| (first, Arc::clone(id))));
         }
-        if id.size.is_some() && first.is_some() {
+        if id.size.is_some() && is_matched && listed.is_some() {
             self.sized.insert(Arc::clone(id));
         } else if id.size.is_some() {
             self.sized.remove(id);
@@ -134,7 +172,8 @@ impl Pools {
 
     /// Memory use in bytes. O(pools).
     pub(super) fn bytes(&self) -> usize {
-        of_map(&self.all) + of_map(&self.open) + self.all.values().map(|pool| of_map(&pool.members)).sum::<usize>()
+        let members = self.all.values().map(|pool| of_map(&pool.members));
+        of_map(&self.all) + self.by_status.iter().map(of_map).chain(members).sum::<usize>()
     }
 }
 

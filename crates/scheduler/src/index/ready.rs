@@ -13,6 +13,7 @@ use std::ops::{Bound, Range};
 
 use antfarm_model::{CostClass, GraphNo, NodeNo, Resources, ToolNo, WallTime};
 
+use super::offers::OfferChange;
 use super::pools::{PoolInputs, Pools};
 use super::subqueues::{QueueItem, QueuePosition, SubqueueId, Subqueues};
 use super::throttle::Throttle;
@@ -179,9 +180,9 @@ impl ReadyQueues {
         self.changed.clear();
     }
 
-    /// Updates the pools after a forager's properties have changed. O(subqueues).
-    pub(super) fn rematch(&mut self, inputs: PoolInputs<'_>) {
-        self.classes.iter_mut().for_each(|subqueues| subqueues.rematch(inputs));
+    /// Updates the pools after a forager's properties have changed.
+    pub(super) fn rematch(&mut self, changes: &[OfferChange], inputs: PoolInputs<'_>) {
+        self.classes.iter_mut().for_each(|subqueues| subqueues.rematch(changes, inputs));
     }
 
     /// Opens or closes a tool's pools.

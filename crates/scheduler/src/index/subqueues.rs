@@ -7,6 +7,8 @@ use std::sync::Arc;
 
 use antfarm_model::{CostClass, GraphNo, Labels, Name, NodeNo, ToolNo, WallTime};
 
+use super::needs::Needs;
+use super::offers::OfferChange;
 use super::pools::{PoolId, PoolInputs, Pools, Priority};
 use super::ready::Bucket;
 use super::size::{SizeClass, SizeMap};
@@ -65,6 +67,8 @@ pub(super) struct Subqueues {
     /// The subqueues, keyed by their first instance as of the last `reorder`.
     by_front: BTreeMap<QueueItem, SubqueueId>,
     pub(super) pools: Pools,
+    /// The members of the pools, by what they need of a forager.
+    needs: Needs,
     /// Subqueues that have changed since the last `reorder`.
     changed: Vec<SubqueueId>,
 }
@@ -110,7 +114,7 @@ impl Subqueues {
 
     /// Reorders the changed subqueues, so that a subqueue moves at most once per entry. O(log n) for each change.
     pub(super) fn reorder(&mut self, class: CostClass, inputs: PoolInputs<'_>) {
-        let Self { all, by_front, pools, changed } = self;
+        let Self { all, by_front, pools, needs, changed } = self;
         for subqueue in changed.drain(..) {
             let Some(queue) = all.get_mut(&subqueue) else { continue };
             for key in queue.resized.drain(..) {
@@ -122,6 +126,11 @@ impl Subqueues {
                 let pool = same.map_or_else(|| pools.id_for(&subqueue, inputs), Arc::clone);
                 (pool, inputs.priority(class, &subqueue, front))
             });
+            match (before, &after) {
+                (None, Some(_)) => needs.insert(&subqueue),
+                (Some(_), None) => needs.remove(&subqueue),
+                (None, None) | (Some(_), Some(_)) => {}
+            }
             if before != after.as_ref() || subqueue.size.is_some() {
                 before.map(|(_, priority)| by_front.remove(&priority.front));
                 by_front.extend(after.as_ref().map(|(_, priority)| (priority.front, subqueue.clone())));
@@ -133,16 +142,12 @@ impl Subqueues {
         }
     }
 
-    /// Moves the subqueues that other foragers match now. O(subqueues).
-    pub(super) fn rematch(&mut self, inputs: PoolInputs<'_>) {
-        for (subqueue, queue) in &mut self.all {
-            if let Some((pool, priority)) = &queue.membership
-                && pool.foragers.is_some()
-                && pool.foragers != inputs.offers.matching(subqueue)
-            {
-                let after = (self.pools.id_for(subqueue, inputs), *priority);
-                queue.move_to(Some(after), subqueue, &mut self.pools, inputs);
-            }
+    /// Moves the subqueues that have gained or lost a forager. O(log n) for each.
+    pub(super) fn rematch(&mut self, changes: &[OfferChange], inputs: PoolInputs<'_>) {
+        for subqueue in self.needs.affected_by(changes) {
+            let queue = self.all.get_mut(subqueue).expect("a subqueue leaves `needs` before it is removed");
+            let after = queue.membership.as_ref().map(|(_, priority)| (self.pools.id_for(subqueue, inputs), *priority));
+            queue.move_to(after, subqueue, &mut self.pools, inputs);
         }
     }
 
@@ -156,9 +161,9 @@ impl Subqueues {
         self.by_front.iter()
     }
 
-    /// Memory use in bytes, without the buckets. O(pools).
+    /// Memory use in bytes, without the buckets. O(subqueues).
     pub(super) fn bytes(&self) -> usize {
-        of_map(&self.all) + of_map(&self.by_front) + self.pools.bytes()
+        of_map(&self.all) + of_map(&self.by_front) + self.pools.bytes() + self.needs.bytes()
     }
 
     /// The buckets of all subqueues.

@@ -2,8 +2,10 @@
 //!
 //! The fixture compares each decision with one that visits every subqueue, and each index with a rebuilt one.
 
-use antfarm_model::{CostClass, FeatureLevel, ForagerNo, GraphNo, Order, Placement, Span, ToolLimits};
-use antfarm_scheduler::{AttemptOutcome, Budget, Command, InFlight, LeaseCommand, Registration, decide};
+use antfarm_model::{CostClass, FeatureLevel, ForagerNo, GraphNo, LogIndex, Order, Placement, Span, ToolLimits};
+use antfarm_scheduler::{
+    AttemptOutcome, Budget, Command, Entry, InFlight, LeaseCommand, Position, Registration, decide,
+};
 use proptest::prelude::*;
 
 use crate::cluster::{Cluster, name, submission};
@@ -157,5 +159,46 @@ fn a_decision_does_not_merge_the_subqueues_that_it_cannot_serve() {
         for node in ["tool: work", "tool: call", "tool: pay", "tool: work, resources: {memory: 3GiB}"] {
             assert_eq!(allocations_beside(order, node, 20), allocations_beside(order, node, 200), "{order:?}, {node}");
         }
+    }
+}
+
+/// The allocations of an entry that labels a forager, beside label sets that it matches only in part. Each subqueue
+/// that is matched again adds some.
+fn allocations_of_labelling(label_sets: u32) -> u64 {
+    let mut cluster = cluster(Order::Deadline);
+    let forager = register(&mut cluster, "x", &TOOLS, 0);
+    let nodes = (0..label_sets).map(|at| format!("n{at}: {{tool: work, requires: {{gpu: a, host: h{at}, zone: b}}}}"));
+    cluster.submit(&format!("{{id: g, nodes: {{{}}}}}", nodes.collect::<Vec<_>>().join(", "))).expect("it is valid");
+    // With a small state, `apply` would rebuild all indexes to check them.
+    cluster.array("large", "call", 5_000, "");
+    let labels = LABELS.iter().map(|(key, value)| (name(key), (*value).to_owned())).collect();
+    let command = LeaseCommand::SetLabels { forager, incarnation: cluster.incarnation(forager), labels };
+    let Cluster { state, now, .. } = &mut cluster;
+    let position = Position { index: LogIndex(state.applied().index.0 + 1), ..state.applied() };
+    let (epoch, commands) = (state.epoch(position.term), vec![Command::Lease(command)]);
+    let entry = Entry { epoch, wall: now.wall, elapsed: now.elapsed, commands };
+    allocation_counter::measure(|| assert!(state.apply(position, &entry).answers[0].is_ok())).count_total
+}
+
+#[test]
+fn labelling_a_forager_does_not_visit_the_subqueues_that_it_does_not_match() {
+    assert_eq!(allocations_of_labelling(20), allocations_of_labelling(200));
+}
+
+#[test]
+fn ready_fronts_merges_the_pools_and_lists_throttled_subqueues_last() {
+    for order in ORDERS {
+        let mut cluster = cluster(order);
+        register(&mut cluster, "x", &TOOLS, 0);
+        cluster.limit("call", concurrency(1));
+        cluster.array("throttled", "call", 2, "");
+        finish(&mut cluster, 0, 0);
+        let nodes = ["work, pin: y", "work", "call, pin: y", "pay, pin: y", "work, pin: x", "work, pin: z"];
+        for (at, node) in nodes.iter().enumerate() {
+            cluster.submit(&format!("{{id: g{at}, nodes: {{a: {{tool: {node}}}}}}}")).expect("it is valid");
+        }
+        let graphs = cluster.state.ready_fronts(CostClass::Cpu).filter_map(|id| cluster.state.graph(id.graph));
+        let ids: Vec<_> = graphs.map(|graph| graph.shape().graph().id.as_str()).collect();
+        assert_eq!(ids, ["g0", "g1", "g3", "g4", "g5", "throttled", "g2"], "{order:?}");
     }
 }

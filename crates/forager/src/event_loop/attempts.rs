@@ -16,8 +16,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use antfarm_env::Env;
-use antfarm_model::{CostClass, EffectClass, ResourceUsage, Resources, Span};
-use antfarm_protocol::{Accept, Assign, AttemptKey, AttemptRef, Cancel, FailureKind, LongestLease, Outcome, TaskFiles};
+use antfarm_model::{CostClass, EffectClass, ResourceUsage, Span};
+use antfarm_protocol::{Accept, Assign, AttemptKey, AttemptRef, Cancel, FailureKind, LongestLease, Outcome};
 use antfarm_storage::StorageError;
 
 use super::cluster::{Cluster, Identity};
@@ -48,14 +48,7 @@ pub(crate) struct Attempts {
     recorder: Recorder,
     lease: Lease,
     files: Files,
-    /// The idempotency keys of attempts that have not been launched.
-    keys: Announced<String>,
-    /// The files of attempts that have no slot yet.
-    task_files: Announced<TaskFiles>,
-    /// The requests of attempts that have not been admitted.
-    requests: Announced<Resources>,
-    /// The attempts that the leader has marked with `task.needs_slot`.
-    needing_slots: Announced<()>,
+    announced: Announced,
     allocations: Allocations,
     /// `None` if the prefetch is configured instead of automatic.
     prefetcher: Option<Prefetcher>,
@@ -94,10 +87,7 @@ impl Attempts {
             recorder,
             lease,
             files,
-            keys: Announced::new(),
-            task_files: Announced::new(),
-            requests: Announced::new(),
-            needing_slots: Announced::new(),
+            announced: Announced::default(),
             allocations: Allocations::new(options, held),
             calls: Calls::default(),
             pending_launches: Vec::new(),
@@ -134,8 +124,9 @@ impl Attempts {
     }
 
     pub(super) fn add_keys(&mut self, keys: Vec<AttemptKey>) {
-        let keys = keys.into_iter().map(|AttemptKey { attempt, key }| (attempt, key));
-        self.keys.add(keys, |attempt| self.table.is_open(attempt));
+        for AttemptKey { attempt, key } in keys {
+            self.announced.entry(attempt, |it| self.table.is_open(it)).key = Some(key);
+        }
     }
 
     pub(super) fn add_grace(&mut self, attempt: AttemptRef, grace_ms: u64) {
@@ -259,7 +250,7 @@ impl Attempts {
             let may_overlap = assign.work.effects.may_overlap();
             tracing::debug!(%attempt, epoch = assign.epoch.0, may_overlap, "attempt started");
             self.count_call(attempt);
-            let (grace, key) = (self.lease.grace_of(&attempt), self.keys.take(&attempt));
+            let (grace, key) = (self.lease.grace_of(&attempt), self.announced.take_key(&attempt));
             let allocation = self.allocations.find(&attempt).cloned().map(Box::new);
             let job = Job {
                 assign,
@@ -410,10 +401,7 @@ impl Attempts {
         self.recorder.ended(&report, effects, self.env.wall_ms())?;
         cluster.sessions().report_to_leader(&report);
         self.lease.remove_grace(&report.attempt());
-        self.keys.take(&report.attempt());
-        self.task_files.take(&report.attempt());
-        self.requests.take(&report.attempt());
-        self.needing_slots.take(&report.attempt());
+        self.announced.remove(&report.attempt());
         self.allocations.release(&report.attempt());
         self.files.release(&report.attempt());
         self.table.add_report(report);

@@ -17,7 +17,7 @@ impl Attempts {
     /// Handles `task.resources`, which precedes each assignment of the attempt, including a repeated one.
     pub(in crate::event_loop) fn add_request(&mut self, TaskResources { attempt, resources }: TaskResources) {
         if matches!(self.table.state_of(&attempt), AttemptState::New) {
-            self.requests.add([(attempt, resources)], |_| false);
+            self.announced.entry(attempt, |it| self.table.is_open(it)).request = Some(Box::new(resources));
         }
     }
 
@@ -51,7 +51,7 @@ impl Attempts {
         if let Some(reason) = self.reject_reason(&assign, draining) {
             return self.close(Report::rejected(assign.attempt, reason), EffectClass::Pure, cluster);
         }
-        if let Some(request) = self.requests.take(&assign.attempt)
+        if let Some(request) = self.announced.take_request(&assign.attempt)
             && !self.allocate(&assign, request)
         {
             return self.close(Report::rejected(assign.attempt, RejectReason::NoSlot), EffectClass::Pure, cluster);
@@ -76,7 +76,7 @@ impl Attempts {
     /// Returns false if too little is free.
     fn allocate(&mut self, assign: &Assign, request: Resources) -> bool {
         let name = (request.amount(&Resource::Gpus) > 0).then(|| self.tools.worker_name(&assign.work)).flatten();
-        let bundle = self.task_files.find(&assign.attempt).and_then(|files| files.bundle);
+        let bundle = self.announced.files(&assign.attempt).and_then(|files| files.bundle);
         let is_guarded = assign.work.effects == EffectClass::Guarded;
         let worker = name.map(|name| GpuWorker { name, bundle, is_guarded, request: request.clone() });
         self.allocations.allocate(assign.attempt, request, worker.as_ref())

@@ -2,46 +2,77 @@
 
 use std::collections::BTreeMap;
 
-use antfarm_protocol::{AttemptRef, MAX_ATTEMPTS};
+use antfarm_model::Resources;
+use antfarm_protocol::{AttemptRef, MAX_ATTEMPTS, TaskFiles};
 
-/// How many of the newest values are always kept, because their assignments may still arrive.
-const RECENT_VALUES: usize = 2 * MAX_ATTEMPTS;
+/// How many of the newest records are always kept, because their assignments may still arrive.
+const RECENT_RECORDS: usize = 2 * MAX_ATTEMPTS;
 
-/// When this many values are stored, older ones are dropped unless their attempts are running or queued.
-const MAX_VALUES: usize = 2 * RECENT_VALUES;
+/// When this many records are stored, older ones are dropped unless their attempts are running or queued.
+const MAX_RECORDS: usize = 2 * RECENT_RECORDS;
 
-pub(super) struct Announced<T> {
-    /// Each attempt's value, with its arrival number (the value of `received` when it arrived).
-    all: BTreeMap<AttemptRef, (T, usize)>,
-    received: usize,
+/// A record for each attempt that has more than its assignment, until the attempt ends.
+#[derive(Default)]
+pub(super) struct Announced {
+    all: BTreeMap<AttemptRef, Announcement>,
+    received: u64,
 }
 
-impl<T> Announced<T> {
-    pub(super) fn new() -> Self {
-        Self { all: BTreeMap::new(), received: 0 }
-    }
+/// The large parts are boxed, because the many items of a `for_each` node often have only a key.
+#[derive(Default)]
+pub(super) struct Announcement {
+    /// The idempotency key, until the attempt is launched.
+    pub(super) key: Option<String>,
+    /// Taken when the attempt gets a slot.
+    pub(super) files: Option<Box<TaskFiles>>,
+    /// Taken when the attempt is admitted.
+    pub(super) request: Option<Box<Resources>>,
+    /// Whether the leader has marked the attempt with `task.needs_slot`.
+    pub(super) needs_slot: bool,
+    /// The value of `Announced::received` when the latest part arrived.
+    arrival: u64,
+}
 
-    pub(super) fn add(
+impl Announced {
+    /// The record in which to store a part that has just arrived.
+    pub(super) fn entry(
         &mut self,
-        values: impl IntoIterator<Item = (AttemptRef, T)>,
+        attempt: AttemptRef,
         mut is_open: impl FnMut(&AttemptRef) -> bool,
-    ) {
-        if self.all.len() >= MAX_VALUES {
-            let received = self.received;
-            self.all.retain(|attempt, (_, at)| received - *at < RECENT_VALUES || is_open(attempt));
+    ) -> &mut Announcement {
+        if self.all.len() >= MAX_RECORDS {
+            let mut arrivals: Vec<_> = self.all.values().map(|record| record.arrival).collect();
+            let oldest_kept = *arrivals.select_nth_unstable(self.all.len() - RECENT_RECORDS).1;
+            self.all.retain(|attempt, record| record.arrival >= oldest_kept || is_open(attempt));
         }
-        for (attempt, value) in values {
-            self.received += 1;
-            self.all.insert(attempt, (value, self.received));
-        }
+        self.received += 1;
+        let record = self.all.entry(attempt).or_default();
+        record.arrival = self.received;
+        record
     }
 
-    pub(super) fn find(&self, attempt: &AttemptRef) -> Option<&T> {
-        self.all.get(attempt).map(|(value, _)| value)
+    pub(super) fn files(&self, attempt: &AttemptRef) -> Option<&TaskFiles> {
+        self.all.get(attempt)?.files.as_deref()
     }
 
-    pub(super) fn take(&mut self, attempt: &AttemptRef) -> Option<T> {
-        self.all.remove(attempt).map(|(value, _)| value)
+    pub(super) fn needs_slot(&self, attempt: &AttemptRef) -> bool {
+        self.all.get(attempt).is_some_and(|record| record.needs_slot)
+    }
+
+    pub(super) fn take_key(&mut self, attempt: &AttemptRef) -> Option<String> {
+        self.all.get_mut(attempt)?.key.take()
+    }
+
+    pub(super) fn take_files(&mut self, attempt: &AttemptRef) -> Option<TaskFiles> {
+        self.all.get_mut(attempt)?.files.take().map(|files| *files)
+    }
+
+    pub(super) fn take_request(&mut self, attempt: &AttemptRef) -> Option<Resources> {
+        self.all.get_mut(attempt)?.request.take().map(|request| *request)
+    }
+
+    pub(super) fn remove(&mut self, attempt: &AttemptRef) {
+        self.all.remove(attempt);
     }
 }
 
@@ -52,14 +83,18 @@ mod tests {
     use super::*;
 
     #[test]
-    fn old_idempotency_keys_are_dropped_unless_their_attempts_are_running_or_queued() {
+    fn old_records_are_dropped_unless_their_attempts_are_running_or_queued() {
         let attempt =
             |fence: usize| AttemptRef { graph: GraphNo(1), node: NodeNo(0), index: 0, fence: Fence(fence as u64) };
-        let mut keys = Announced::new();
-        for fence in 0..=MAX_VALUES {
-            keys.add([(attempt(fence), "k")], |open| *open == attempt(0));
+        let (mut announced, is_open) = (Announced::default(), |open: &AttemptRef| *open == attempt(0));
+        for fence in 0..=MAX_RECORDS {
+            announced.entry(attempt(fence), is_open).key = Some("k".to_owned());
+            announced.entry(attempt(fence), is_open).needs_slot = true;
         }
-        let kept = [0, 1, MAX_VALUES - RECENT_VALUES, MAX_VALUES].map(|fence| keys.take(&attempt(fence)).is_some());
-        assert_eq!(kept, [true, false, true, true]);
+        let oldest = MAX_RECORDS - RECENT_RECORDS;
+        for (fence, is_kept) in [(0, true), (1, false), (oldest - 1, false), (oldest, true), (MAX_RECORDS, true)] {
+            assert_eq!(announced.take_key(&attempt(fence)).is_some(), is_kept, "{fence}");
+            assert_eq!(announced.needs_slot(&attempt(fence)), is_kept, "{fence}");
+        }
     }
 }

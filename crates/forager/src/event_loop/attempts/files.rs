@@ -25,14 +25,15 @@ impl Attempts {
     /// Handles `task.files`, which precedes each assignment of the attempt, including a repeated one.
     pub(in crate::event_loop) fn add_files(&mut self, files: TaskFiles) {
         if matches!(self.table.state_of(&files.attempt), AttemptState::New) {
-            self.task_files.add([(files.attempt, files)], |attempt| self.table.is_open(attempt));
+            let record = self.announced.entry(files.attempt, |it| self.table.is_open(it));
+            record.files = Some(Box::new(files));
         }
     }
 
     /// Returns the failure of a new attempt with inputs or outputs whose tool may not receive files. Such a tool runs
     /// without the bundle.
     pub(super) fn refuse_files(&mut self, assign: &Assign) -> Option<Outcome> {
-        self.task_files.find(&assign.attempt)?;
+        self.announced.files(&assign.attempt)?;
         let name = &assign.work.tool;
         let message = match self.tools.find(name)? {
             Tool::Program(program) if program.allows_files() => return None,
@@ -47,13 +48,13 @@ impl Attempts {
                  tool with `allow_files = true`"
             ),
         };
-        let files = self.task_files.take(&assign.attempt)?;
+        let files = self.announced.take_files(&assign.attempt)?;
         needs_directory(&files).then(|| failure(FailureKind::NotStarted, message))
     }
 
     /// Gives an attempt a slot, and starts the attempt or the download of its files.
     pub(super) fn take_slot(&mut self, assign: Assign) -> Result<(), StorageError> {
-        let Some(files) = self.task_files.take(&assign.attempt) else { return self.start(assign, None, self.now) };
+        let Some(files) = self.announced.take_files(&assign.attempt) else { return self.start(assign, None, self.now) };
         let outputs = WantedOutputs::of(&files).map(Box::new);
         let download = self.files.download(files, &assign.work.graph_id, self.tools.is_persistent(&assign.work));
         if download.is_none() {

@@ -20,7 +20,9 @@ const TIME_LIMIT_FACTOR: u32 = 100;
 impl Attempts {
     /// Handles `task.needs_slot`.
     pub(in crate::event_loop) fn require_slots(&mut self, attempts: Vec<AttemptRef>) {
-        self.needing_slots.add(attempts.into_iter().map(|attempt| (attempt, ())), |it| self.table.is_open(it));
+        for attempt in attempts {
+            self.announced.entry(attempt, |it| self.table.is_open(it)).needs_slot = true;
+        }
     }
 
     /// Starts the oldest queued attempts beyond the slots. Call `fill_slots` first.
@@ -66,11 +68,11 @@ impl Attempts {
             && time_limit >= TIME_LIMIT_FACTOR * longest_wait
             && self.tools.is_program(work)
             && !self.config.class_slots.contains_key(&work.class)
-            && self.needing_slots.find(attempt).is_none()
+            && !self.announced.needs_slot(attempt)
             && self.allocations.find(attempt).is_none()
             && self
-                .task_files
-                .find(attempt)
+                .announced
+                .files(attempt)
                 .is_none_or(|files| self.tools.is_persistent(work) && self.files.are_ready_for_worker(files))
     }
 

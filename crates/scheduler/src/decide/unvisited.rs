@@ -72,6 +72,9 @@ impl<'a> Unvisited<'a> {
             }
         }
         let Reverse((_, at)) = self.heads.pop()?;
+        if awaits_old_leases(placer, self.cursors[at].id) {
+            return None;
+        }
         let placeable = self.first_placeable(placer, at, first)?;
         self.cursors[at].next = Some(placeable);
         let subqueue = if placeable == first { self.take(at, first) } else { None };
@@ -96,7 +99,7 @@ impl<'a> Unvisited<'a> {
             let at = self.checked;
             let Cursor { id, pool, next } = *self.cursors.get(at)?;
             let blocker = next.and_then(|next| match id.cap {
-                Cap::Below { may_be_irrevocable } if id.size.is_none() => {
+                Cap::Below { may_be_irrevocable, .. } if id.size.is_none() => {
                     let may_block = may_be_irrevocable
                         || placer.state.has_rate(id.tool)
                         || placer.would_starve(self.class, pool.member(next).0);
@@ -148,4 +151,10 @@ impl<'a> Unvisited<'a> {
         cursor.next = next;
         (cursor.id.size.is_none() || self.sized.insert(priority)).then_some(member)
     }
+}
+
+/// Whether all members of the pool wait for the leases of the cluster before a restore.
+fn awaits_old_leases(placer: &Placer<'_>, id: &PoolId) -> bool {
+    let Cap::Below { restore_grace: Some(grace), .. } = id.cap else { return false };
+    placer.state.core.counts_lingering() && placer.state.previous_cluster_wait(grace, placer.now.elapsed).is_some()
 }

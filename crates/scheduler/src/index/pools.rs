@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
 use std::sync::Arc;
 
-use antfarm_model::{CostClass, ToolNo};
+use antfarm_model::{CostClass, EffectClass, GraphNo, Span, ToolNo};
 
 use super::forager_set::ForagerSet;
 use super::free::FreeSlots;
@@ -45,6 +45,8 @@ pub(crate) enum Cap {
     /// Each member belongs to one graph, which is below its limit.
     Below {
         may_be_irrevocable: bool,
+        /// Set for restored graphs with guarded tools. They wait for the old leases plus at least this long.
+        restore_grace: Option<Span>,
     },
     Reached,
 }
@@ -219,7 +221,16 @@ impl PoolInputs<'_> {
         }
         let may_be_irrevocable =
             self.core.graphs.get(&graph).is_some_and(|it| it.shape.may_be_irrevocable(subqueue.tool));
-        Cap::Below { may_be_irrevocable }
+        Cap::Below { may_be_irrevocable, restore_grace: self.restore_grace(graph) }
+    }
+
+    /// The part of `State::graph_restore_wait` that cannot change while the graph has ready instances.
+    fn restore_grace(self, graph: GraphNo) -> Option<Span> {
+        if self.core.restore.as_ref()?.activated.is_some_and(|activated| graph.0 >= activated.base) {
+            return None;
+        }
+        let tools = self.core.graphs.get(&graph)?.shape.possible_tools();
+        tools.filter(|it| it.effects == EffectClass::Guarded).map(|it| it.disconnect_grace.unwrap_or_default()).max()
     }
 
     pub(super) fn priority(self, class: CostClass, subqueue: &SubqueueId, front: QueueItem) -> Priority {

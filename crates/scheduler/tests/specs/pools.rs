@@ -2,7 +2,9 @@
 //!
 //! The fixture compares each decision with one that visits every subqueue, and each index with a rebuilt one.
 
-use antfarm_model::{CostClass, FeatureLevel, ForagerNo, GraphNo, LogIndex, Order, Placement, Span, ToolLimits};
+use antfarm_model::{
+    CostClass, EffectClass, FeatureLevel, ForagerNo, GraphNo, LogIndex, Order, Placement, Span, ToolLimits,
+};
 use antfarm_scheduler::{
     AttemptOutcome, Budget, Command, Entry, InFlight, LeaseCommand, Position, Registration, decide,
 };
@@ -10,6 +12,7 @@ use proptest::prelude::*;
 
 use crate::cluster::{Cluster, name, submission};
 use crate::policies::{TOOLS, concurrency, per_second};
+use crate::restores::restored;
 
 const ORDERS: [Order; 2] = [Order::Deadline, Order::Fair];
 const FORAGERS: [&str; 3] = ["x", "y", "z"];
@@ -147,7 +150,10 @@ fn allocations_beside(order: Order, node: &str, graphs: u32) -> u64 {
     cluster.limit("call", concurrency(1));
     let graph = |id| submission(&format!("{{id: g{id}, max_parallel: 2, nodes: {{a: {{{node}}}}}}}"));
     cluster.apply((0..graphs).map(graph).collect());
-    let Cluster { state, now, liveness, policy, .. } = &cluster;
+    allocations_of_decision(&cluster)
+}
+
+fn allocations_of_decision(Cluster { state, now, liveness, policy, .. }: &Cluster) -> u64 {
     let budget = Budget { sweep: false, ..Budget::default() };
     allocation_counter::measure(|| drop(decide(state, &InFlight::default(), *now, liveness, policy, budget)))
         .count_total
@@ -200,5 +206,30 @@ fn ready_fronts_merges_the_pools_and_lists_throttled_subqueues_last() {
         let graphs = cluster.state.ready_fronts(CostClass::Cpu).filter_map(|id| cluster.state.graph(id.graph));
         let ids: Vec<_> = graphs.map(|graph| graph.shape().graph().id.as_str()).collect();
         assert_eq!(ids, ["g0", "g1", "g3", "g4", "g5", "throttled", "g2"], "{order:?}");
+    }
+}
+
+#[test]
+fn a_decision_does_not_merge_the_restored_graphs_that_wait_for_old_leases() {
+    let graph = |id| submission(&format!("{{id: g{id}, max_parallel: 2, nodes: {{a: {{tool: write}}}}}}"));
+    for order in ORDERS {
+        let [few, many] = [20, 200].map(|graphs| {
+            let mut old = cluster(order);
+            old.tool("write", CostClass::Cpu, EffectClass::Guarded);
+            old.apply((0..graphs).map(graph).collect());
+            let mut cluster = restored(&old, 1_800_000_000_000, 0);
+            register(&mut cluster, "x", &["write"], 2);
+            cluster.apply(
+                cluster
+                    .state
+                    .graphs_before(GraphNo(u64::MAX))
+                    .map(|graph| Command::ResumeGraph { graph: graph.no })
+                    .collect(),
+            );
+            finish(&mut cluster, 0, 0);
+            assert_eq!(cluster.state.ready_count(CostClass::Cpu), graphs);
+            allocations_of_decision(&cluster)
+        });
+        assert_eq!(few, many, "{order:?}");
     }
 }

@@ -17,6 +17,7 @@ use antfarm_model::{Order, Span};
 use anyhow::{Context, ensure};
 use rustix::process::Signal;
 use tempfile::TempDir;
+use tokio::process::Command;
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
@@ -206,6 +207,32 @@ impl Cluster {
             running.wait().await;
         }
         *running = Some(spec.start()?);
+        Ok(())
+    }
+
+    /// Stops `forager-1` and starts it again, without waiting for its registration.
+    pub(super) async fn restart_forager(&mut self) -> anyhow::Result<()> {
+        let (spec, running) = self.foragers.remove(0);
+        running.stop(std::future::pending()).await;
+        let running = spec.start_logging(LOG)?;
+        self.foragers.insert(0, (spec, running));
+        Ok(())
+    }
+
+    /// Stops the queens and starts them from a backup. Guarded work then waits for `previous_lease`.
+    pub(super) async fn restore(&mut self, backup: &Path, previous_lease: Span) -> anyhow::Result<()> {
+        stop_all(self.queens.iter_mut().filter_map(|(_, running)| running.take())).await;
+        for (spec, _) in &self.queens {
+            let mut command = Command::new(spec.binary.clone().map_or_else(std::env::current_exe, Ok)?);
+            command.args(["cluster", "restore", "--force", "--previous-lease", &previous_lease.to_string()]);
+            command.arg("--config").arg(&spec.config).arg(backup).kill_on_drop(true);
+            let output = command.output().await.context("cannot run `antfarm cluster restore`")?;
+            let message = String::from_utf8_lossy(&output.stderr);
+            ensure!(output.status.success(), "cannot restore {}: {}", spec.name, message.trim());
+        }
+        for (spec, running) in &mut self.queens {
+            *running = Some(spec.start_logging(LOG)?);
+        }
         Ok(())
     }
 

@@ -2,6 +2,7 @@
 
 mod cases;
 mod contents;
+mod restored;
 mod trial;
 
 use std::collections::BTreeMap;
@@ -24,7 +25,7 @@ use trial::Trial;
 /// Measure how costs grow with the size of the state
 ///
 /// Each case fills two local clusters, one with ten times as much as the other, and alternates between them. It reads
-/// a whole list, or runs a chain beside work that waits, and compares the queens' CPU time per item or step.
+/// a whole list, or runs a chain or restarts a forager beside work that waits, and compares the queens' CPU time.
 #[derive(Debug, Args)]
 #[command(after_long_help = include_str!("help/bench-growth.txt"))]
 pub(super) struct Growth {

@@ -1,8 +1,10 @@
 //! The lists and the kinds of waiting work that are measured.
 
 use super::contents::Contents::{
-    self, Archived, Array, Foragers, Graphs, Holders, Nodes, Outputs, Paused, Revoked, Schedules, Tokens, Tools,
+    self, AfterRestore, Archived, Array, Foragers, Graphs, Holders, Nodes, Outputs, Paused, Revoked, Schedules, Tokens,
+    Tools,
 };
+use super::restored::Restored;
 
 pub(super) struct Case {
     pub(super) name: &'static str,
@@ -17,6 +19,8 @@ pub(super) struct Case {
 pub(super) enum Work {
     /// Runs a chain of no-op nodes.
     Chain,
+    /// Restarts a forager, and runs a node on it.
+    Restart,
     /// Reads all pages of a route. If `list` names a field, that must have an entry for each item.
     Read { path: &'static str, list: Option<&'static str> },
 }
@@ -25,11 +29,13 @@ impl Work {
     pub(super) const fn unit(self) -> &'static str {
         match self {
             Self::Chain => "step",
+            Self::Restart => "restart",
             Self::Read { .. } => "item",
         }
     }
 }
 
+const REVIEW: &str = "/v1/cluster/restore";
 const NOOP: &str = r#""tool":"noop""#;
 const APPROVAL: &str = r#""approval":{"prompt":"Continue?"}"#;
 const FINISHED: Contents = Nodes(NOOP, "succeeded");
@@ -58,6 +64,10 @@ pub(super) const CASES: &[Case] = &[
     beside("sub-graphs", 500, Nodes(r#""graph":{"nodes":{"a":{"tool":"noop","pin":"absent-%"}}}"#, "runs_sub_graph")),
     beside("workers", 500, Graphs(r#""run":"worker-%","persistent":true"#, "no_forager_with_tool")),
     beside("idle-schedules", 500, Schedules),
+    beside("restored", 500, AfterRestore(Restored::Paused)),
+    beside("decisions", 500, AfterRestore(Restored::UndecidedGraphs)),
+    beside("old-leases", 500, AfterRestore(Restored::OldLeases)),
+    Case { name: "forager-restart", size: 3_000, contents: UNMATCHED, work: Work::Restart },
     list("results", 50_000, Array, "/v1/graphs/g0/results", "results"),
     list("instances", 20_000, Array, "/v1/graphs/g0/nodes?state=succeeded", "nodes"),
     list("nodes", 5_000, FINISHED, "/v1/graphs/g0/nodes", "nodes"),
@@ -65,6 +75,11 @@ pub(super) const CASES: &[Case] = &[
     list("files", 300, Outputs, "/v1/graphs/g0/nodes/n0/files", "files"),
     list("graphs", 500, Graphs(APPROVAL, "needs_approval"), "/v1/graphs", "graphs"),
     list("pending", 3_000, Nodes(APPROVAL, "needs_approval"), "/v1/pending", "pending"),
+    list("pending-decisions", 3_000, AfterRestore(Restored::UndecidedNodes), "/v1/pending", "pending"),
+    list("review-graphs", 500, AfterRestore(Restored::Paused), REVIEW, "paused_graphs"),
+    list("review-undecided", 3_000, AfterRestore(Restored::UndecidedNodes), REVIEW, "undecided"),
+    // The larger size fits into one forager's history.
+    list("review-attempts", 1_500, AfterRestore(Restored::LostAttempts), REVIEW, "attempts"),
     list("schedules", 500, Schedules, "/v1/schedules", "schedules"),
     list("tools", 500, Tools, "/v1/tools", "tools"),
     list("foragers", 30, Foragers, "/v1/foragers", "foragers"),
@@ -76,6 +91,7 @@ pub(super) const CASES: &[Case] = &[
     view("progress", 1_000, FINISHED, "/v1/graphs/g0/progress"),
     view("timeline", 10_000, Array, "/v1/graphs/g0/timeline"),
     view("durations", 10_000, Array, "/v1/graphs/g0/durations"),
+    view("backup", 500, Graphs(APPROVAL, "needs_approval"), "/v1/cluster/backup"),
     view("metrics", 3_000, UNMATCHED, "/metrics"),
 ];
 

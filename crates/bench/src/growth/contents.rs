@@ -13,7 +13,8 @@ use anyhow::{bail, ensure};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 
-use crate::cluster::Shape;
+use super::restored::Restored;
+use crate::cluster::{Cluster, Shape};
 use crate::core::name;
 
 const SLOTS: u32 = 64;
@@ -48,6 +49,7 @@ pub(super) enum Contents {
     Tokens,
     /// Graphs that were submitted with a token, and have moved to the archive.
     Archived,
+    AfterRestore(Restored),
 }
 
 impl Contents {
@@ -70,7 +72,7 @@ impl Contents {
         Ok((shape, matches!(self, Self::Outputs).then(touch).into_iter().collect()))
     }
 
-    pub(super) async fn fill(self, client: &Client, size: u32) -> anyhow::Result<()> {
+    pub(super) async fn fill(self, cluster: &mut Cluster, client: &Client, size: u32) -> anyhow::Result<()> {
         let array = |fields| format!(r#"{fields},"array":{{"count":{size}}}"#);
         match self {
             Self::Nodes(node, reason) => submit_nodes(client, size, node, reason).await,
@@ -117,6 +119,7 @@ impl Contents {
                 .await
             }
             Self::Archived => archive_graphs(client, size).await,
+            Self::AfterRestore(restored) => Box::pin(restored.fill(cluster, size)).await,
         }
     }
 
@@ -161,12 +164,12 @@ async fn archive_graphs(client: &Client, size: u32) -> anyhow::Result<()> {
     .await
 }
 
-async fn submit_nodes(client: &Client, size: u32, node: &str, reason: &str) -> anyhow::Result<()> {
+pub(super) async fn submit_nodes(client: &Client, size: u32, node: &str, reason: &str) -> anyhow::Result<()> {
     submit(client, "g0", "", (0..size).map(|at| node.replace('%', &at.to_string()))).await?;
     await_reason(client, "g0", &format!("n{}", size - 1), reason).await
 }
 
-async fn submit_graphs(client: &Client, size: u32, node: &str, reason: &str) -> anyhow::Result<()> {
+pub(super) async fn submit_graphs(client: &Client, size: u32, node: &str, reason: &str) -> anyhow::Result<()> {
     for_each(client, size, |client, at| {
         let node = node.replace('%', &at.to_string());
         async move { submit(&client, &format!("g{at}"), r#","max_parallel":1"#, [node]).await }
@@ -205,7 +208,7 @@ async fn submit(
     Ok(())
 }
 
-async fn await_reason(client: &Client, graph: &str, node: &str, reason: &str) -> anyhow::Result<()> {
+pub(super) async fn await_reason(client: &Client, graph: &str, node: &str, reason: &str) -> anyhow::Result<()> {
     until(|| async {
         let found = client.explain(graph, node).await?.reason;
         ensure!(found == reason, "the reason for {graph}/{node} is {found}, not {reason}");
@@ -227,7 +230,7 @@ async fn until<F: Future<Output = anyhow::Result<()>>>(check: impl Fn() -> F) ->
 }
 
 /// Sends a request for each number below `size`, several at a time.
-async fn for_each<T, F>(client: &Client, size: u32, request: impl Fn(Client, u32) -> F) -> anyhow::Result<()>
+pub(super) async fn for_each<T, F>(client: &Client, size: u32, request: impl Fn(Client, u32) -> F) -> anyhow::Result<()>
 where
     F: Future<Output = anyhow::Result<T>> + Send + 'static,
 {

@@ -28,26 +28,26 @@ pub(super) struct Trial {
     /// A client of the leader.
     client: Client,
     leader: u64,
-    /// The number of chains that were submitted.
-    chains: u32,
+    /// The number of graphs that the measured work has submitted.
+    graphs: u32,
 }
 
 impl Trial {
     pub(super) async fn start(case: &'static Case, size: u32, options: Shape, target: &Target) -> anyhow::Result<Self> {
         let (shape, tools) = case.contents.cluster(size, options)?;
-        let cluster = Cluster::start(shape, &tools, target).await?;
+        let mut cluster = Cluster::start(shape, &tools, target).await?;
         let leader = cluster.healthy().await?.leader;
         let client = cluster.client_of(leader)?;
-        case.contents.fill(&client, size).await?;
+        case.contents.fill(&mut cluster, &client, size).await?;
         let fleet = if matches!(case.contents, Contents::Foragers) {
             Some(Fleet::start(&cluster, size.try_into().context("the size is at most 65535")?).await?)
         } else {
             None
         };
-        Ok(Self { case, size, cluster, fleet, client, leader, chains: 0 })
+        Ok(Self { case, size, cluster, fleet, client, leader, graphs: 0 })
     }
 
-    /// Measures one run: the CPU time of the leader per item read, or that of all queens per step of a chain.
+    /// Measures one run: the CPU time of the leader per item read, or that of all queens per step or restart.
     pub(super) async fn cpu_us_per_unit(&mut self) -> anyhow::Result<f64> {
         self.leader = self.cluster.healthy().await?.leader;
         self.client = self.cluster.client_of(self.leader)?;
@@ -57,6 +57,7 @@ impl Trial {
             while began.elapsed() < SAMPLE_INTERVAL {
                 units += f64::from(match self.case.work {
                     Work::Chain => self.run_chain().await?,
+                    Work::Restart => self.restart_forager().await?,
                     Work::Read { path, list } => self.read(path, list).await?,
                 });
             }
@@ -78,16 +79,25 @@ impl Trial {
 
     fn cpu(&self) -> anyhow::Result<Duration> {
         let (times, queens) = (CpuTimes::now()?, (1..).zip(self.cluster.queen_pids()));
-        let measured = queens.filter(|(member, _)| *member == self.leader || matches!(self.case.work, Work::Chain));
+        let measured =
+            queens.filter(|(member, _)| *member == self.leader || !matches!(self.case.work, Work::Read { .. }));
         Ok(measured.map(|(_, pid)| times.of(pid)).sum())
     }
 
     async fn run_chain(&mut self) -> anyhow::Result<u32> {
-        self.chains += 1;
+        self.graphs += 1;
         let later = (1..CHAIN_STEPS).map(|at| format!(r#""tool":"noop","after":["n{}"]"#, at - 1));
         let nodes = [r#""tool":"noop""#.to_owned()].into_iter().chain(later);
-        run_graph(&self.client, &format!("chain-{}", self.chains), nodes).await?;
+        run_graph(&self.client, &format!("chain-{}", self.graphs), nodes).await?;
         Ok(CHAIN_STEPS)
+    }
+
+    async fn restart_forager(&mut self) -> anyhow::Result<u32> {
+        self.graphs += 1;
+        self.cluster.restart_forager().await?;
+        let node = r#""tool":"noop","pin":"forager-1""#.to_owned();
+        run_graph(&self.client, &format!("restart-{}", self.graphs), [node]).await?;
+        Ok(1)
     }
 
     /// Reads all pages, in the default page size. Returns the number of items.

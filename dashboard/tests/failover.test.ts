@@ -37,6 +37,7 @@ test("the new epoch appears within 2 s after the serving leader is killed", asyn
   await expect(page.getByRole("row", { name: `Queen ${queen.id}` })).toContainText("unreachable");
   await expect(page.getByLabel("Alarms")).toContainText(`peer_unreachable (queen ${queen.id})`);
   await expect(page.getByText("Survives 0 more failures. Spares: 0. Self-repair is on.")).toBeVisible();
+  await expect(page.getByText(/queen \d, which reports a silent leader after [1-9][\d.]* m?s\./)).toBeVisible();
   await expect(page.getByLabel("Leaders and drills")).toContainText(`Queen ${queen.id} became leader`);
   await expectAccessible(page);
   expect(await page.evaluate("window.notReloaded")).toBe(true);

@@ -9,7 +9,7 @@ import { Action } from "../components/action";
 import { Empty, Loaded, Message } from "../components/feedback";
 import { Table } from "../components/layout";
 import { Badge } from "../components/state";
-import { bytes, count } from "../format";
+import { bytes, count, duration } from "../format";
 import { PendingNotice } from "../pending";
 import { link } from "../router";
 import { Backups } from "./backups";
@@ -63,8 +63,10 @@ export function Cluster(): JSX.Element {
             ))}
           </Table>
           <p class="muted">
-            {cluster.redundancy && `${survives(cluster.redundancy)} `}As seen by queen {cluster.member}.{" "}
-            {cluster.alarms.length === 0 && "No alarms."}
+            {cluster.redundancy && `${survives(cluster.redundancy)} `}As seen by queen {cluster.member}
+            {cluster.silence_limit_ms != null &&
+              `, which reports a silent leader after ${duration(cluster.silence_limit_ms)}`}
+            . {cluster.alarms.length === 0 && "No alarms."}
           </p>
         </section>
         <section class="card">

@@ -16,7 +16,7 @@ pub struct ClusterDetails {
     pub redundancy: Option<Redundancy>,
 }
 
-/// An [`Overview`] with the cluster's redundancy.
+/// An [`Overview`] with the cluster's redundancy and the queen's silence limit.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct OverviewDetails {
@@ -26,6 +26,9 @@ pub struct OverviewDetails {
     /// Absent if the responding queen is older than 0.2.0.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub redundancy: Option<Redundancy>,
+    /// How long a leader may currently be silent before the responding queen reports it as failed; absent before 0.2.0.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub silence_limit_ms: Option<u64>,
 }
 
 /// How many more failures the cluster can survive, as the responding queen sees it.

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use antfarm_api::views::{GraphPage, History, NodeView, Overview, Progress, Structure, Timeline};
+use antfarm_api::views::{GraphPage, History, NodeView, Overview, OverviewDetails, Progress, Structure, Timeline};
 use antfarm_api::{AttemptState, DrillState, InstanceState, Role, TokenRole};
 use antfarm_model::DrillId;
 use antfarm_protocol::{Hello, JsonText, Outcome, TaskResult};
@@ -79,6 +79,17 @@ async fn the_overview_marks_stopped_members_unreachable_and_shows_no_leader_afte
     sleep(PEER_POLL_WAIT).await;
     let alone: Overview = get(&cluster, followers[1], "/v1/cluster/overview").await;
     assert_eq!((alone.leader, alone.members.iter().filter(|member| member.reachable).count()), (None, 1));
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_overview_shows_the_adapted_silence_limit() {
+    let mut cluster = Cluster::of(3, &[]).await;
+    let follower = cluster.followers().await[0];
+    cluster.options(follower).adaptive_timeouts = true;
+    cluster.restart_with(follower, |_| {}).await;
+    sleep(PEER_POLL_WAIT).await;
+    let OverviewDetails { silence_limit_ms, .. } = get(&cluster, follower, "/v1/cluster/overview").await;
+    assert!(matches!(silence_limit_ms, Some(139..250)), "{silence_limit_ms:?}");
 }
 
 #[tokio::test(start_paused = true)]

@@ -781,6 +781,7 @@ class Redundancy(TypedDict):
 
 class OverviewDetails(Overview):
     redundancy: NotRequired[Redundancy | None]
+    silence_limit_ms: NotRequired[int | None]
 
 
 class ResultView(TypedDict):

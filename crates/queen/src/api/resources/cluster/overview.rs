@@ -61,7 +61,8 @@ pub(crate) async fn show(api: Api, _: NoQuery) -> Json<OverviewDetails> {
         token: api.caller.as_ref().map(|caller| caller.name.to_string()),
         role: api.caller.as_ref().map_or(TokenRole::Operate, |caller| TokenRole::from_name(caller.role.as_str())),
     };
-    Json(OverviewDetails { overview, redundancy: Some(shared.redundancy()) })
+    let silence_limit_ms = shared.replica.silence_limit().as_millis().try_into().ok();
+    Json(OverviewDetails { overview, redundancy: Some(shared.redundancy()), silence_limit_ms })
 }
 
 pub(crate) async fn history(api: Api, _: NoQuery) -> Json<History> {

@@ -61,7 +61,7 @@ def failover(options: Namespace) -> dict[str, Row]:
 
 
 def latency(options: Namespace) -> dict[str, Row]:
-    trips, median = scaled(options, 300), "round_trip.p50_ms"
+    trips, median, paced = scaled(options, 300), "back_to_back.p50_ms", "round_trip.p50_ms"
     ours, ray = f"bench latency --runs 1 --seconds 1 --rate 100 --trips {trips}", f"peers ray latency --trials {trips}"
     bare = f"peers commit latency --trials {2 * trips}"
     return {
@@ -69,7 +69,13 @@ def latency(options: Namespace) -> dict[str, Row]:
             "One task, from submission to result, without TLS (ms)",
             Figure(ours, median),
             {"TLS": Figure(f"{ours} --secure", median)},
-            {"Ray": Figure(ray, median), "Ray, paced": Figure(ray, "paced.p50_ms")},
+            {"Ray": Figure(ray, "round_trip.p50_ms")},
+        ),
+        "latency-paced": row(
+            "One task after a pause of up to 5 ms, without TLS (ms)",
+            Figure(ours, paced),
+            {"TLS": Figure(f"{ours} --secure", paced)},
+            {"Ray": Figure(ray, "paced.p50_ms")},
         ),
         "commit": row(
             "One commit, with TLS (mean ms)",
@@ -82,10 +88,16 @@ def latency(options: Namespace) -> dict[str, Row]:
 
 def throughput(options: Namespace) -> dict[str, Row]:
     requests = f"{schedule(options, 'requests', 10_000)} {DEV} --secure"
+    batches = f"{schedule(options, 'batches', 10_000)} {DEV} --secure"
     program, rate = f"program --runs 1 --tasks {scaled(options, 3000)}", "tasks_per_second.median"
     name, system = ("HyperQueue", "hyperqueue") if shutil.which("hq") else ("HyperQueue wheel", "hyperqueue_wheel")
     return {
         "requests": row("One-node graphs from 64 clients, with TLS (per second)", Figure(requests)),
+        "batches": Row(
+            "One-node graphs from 64 clients in batches of 32, with TLS (per second)",
+            {"new": Figure(batches, build="new")} | {f"{one}, singly": Figure(requests, build=one) for one in BUILDS},
+            [("new", f"{one}, singly") for one in BUILDS],
+        ),
         "follower": row(
             "One-node graphs through a follower, with TLS (per second)",
             Figure(f"{requests} --via-follower"),

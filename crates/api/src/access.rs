@@ -63,6 +63,7 @@ impl Operation {
             | Self::ListBackups
             | Self::ShowOwnToken => Access::Token(TokenRole::Read),
             Self::SubmitGraph
+            | Self::SubmitBatch
             | Self::DeleteGraph
             | Self::CancelGraph
             | Self::PauseGraph

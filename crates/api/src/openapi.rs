@@ -88,6 +88,7 @@ fn describe(operation: Operation, op: &mut Builder<'_>) {
         O::UpgradeCluster => op.json::<views::Upgraded>(),
         O::ListGraphs => op.page_by_state::<GraphState>().query::<GraphFilter>().json::<views::ListedGraphPage>(),
         O::SubmitGraph => graph_body(op).submit_query().query::<BundleQuery>().json::<views::GraphView>().or_created(),
+        O::SubmitBatch => batch_body(op).query::<BundleQuery>().json::<views::SubmittedBatch>().or_created(),
         O::ShowGraph => op.query::<GraphQuery>().query::<CommonQuery>().json::<views::GraphReport>(),
         O::DeleteGraph | O::DeleteTool | O::RemoveForager => op.empty("204", "Removed."),
         O::CancelGraph => op.query::<CancelQuery>().json::<views::GraphView>(),
@@ -171,6 +172,19 @@ fn graph_body<'a, 'b>(op: &'a mut Builder<'b>) -> &'a mut Builder<'b> {
     });
     let lines = json!({"type": "string", "description": "The graph without `nodes`, then one node per line."});
     op.body_as(JSON, &graph).body_as("application/yaml", &graph).body_as("application/x-ndjson", &lines)
+}
+
+/// Declares the body of a batch as a handwritten outline, like [`graph_body`].
+fn batch_body<'a, 'b>(op: &'a mut Builder<'b>) -> &'a mut Builder<'b> {
+    let graph = json!({"type": "object", "description": "A graph document.", "required": ["id", "nodes"]});
+    let batch = json!({
+        "type": "object",
+        "required": ["graphs"],
+        "properties": {"graphs": {"type": "array", "items": graph, "maxItems": views::SubmittedBatch::MAX_GRAPHS}},
+        "additionalProperties": false,
+        "examples": [{"graphs": [{"id": "first", "nodes": {"greet": {"tool": "echo"}}}]}],
+    });
+    op.body_as(JSON, &batch)
 }
 
 /// Declares the body of a schedule as a handwritten outline, like [`graph_body`].

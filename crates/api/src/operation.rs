@@ -213,4 +213,6 @@ operations! {
     RejectNode: POST "/v1/graphs/{id}/nodes/{node}/reject",
     /// Lists the instances that wait for an approval or a decision.
     ListPending: GET "/v1/pending",
+    /// Submits several small graphs, all or none.
+    SubmitBatch: POST "/v1/batches",
 }

@@ -33,7 +33,7 @@ impl Operation {
     pub fn is_safe_to_repeat(self, body: &[u8]) -> bool {
         match self {
             // These operations are deduplicated by a graph id, an attempt's fence, a token's hash or a drill id.
-            Self::SubmitGraph | Self::DecideNode | Self::CreateToken | Self::EndDrill
+            Self::SubmitGraph | Self::SubmitBatch | Self::DecideNode | Self::CreateToken | Self::EndDrill
             // These operations are irreversible, so a delayed duplicate cannot overwrite a later change.
             | Self::PutMember | Self::RemoveMember | Self::RevokeForager | Self::UpgradeCluster
             // A transfer changes no data, and a successful one often closes the connection before the response is sent.

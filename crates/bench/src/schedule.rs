@@ -31,10 +31,10 @@ pub(crate) struct Schedule {
     /// How the nodes are submitted
     #[arg(long, value_enum, default_value = "array")]
     shape: Pattern,
-    /// Total number of nodes [default: 400000; listed and program: 100000; guarded and requests: 20000; chains: 10000]
+    /// Total number of nodes [default: 400000; listed and program: 100000; guarded, requests and batches: 20000; chains: 10000]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=4_000_000))]
     nodes: Option<u32>,
-    /// Number of graphs [default: 1; listed: 100; requests: one per node]
+    /// Number of graphs [default: 1; listed: 100; requests and batches: one per node]
     #[arg(long, value_name = "G", value_parser = clap::value_parser!(u32).range(1..=10_000))]
     graphs: Option<u32>,
     /// Number of foragers

@@ -98,10 +98,7 @@ impl Capacity {
 
     fn reserve(&self, demand: Demand) -> Result<Reservation, Shortage> {
         let mut accounting = self.accounting();
-        let reserved = Demand {
-            state_bytes: accounting.reserved.state_bytes + demand.state_bytes,
-            log_bytes: accounting.reserved.log_bytes + demand.log_bytes,
-        };
+        let reserved = accounting.reserved.plus(demand);
         if let Some(shortage) = accounting.shortage(Pressure::RefuseSubmissions, reserved, self.applied_bytes()) {
             return Err(shortage);
         }

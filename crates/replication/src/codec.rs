@@ -57,10 +57,7 @@ pub(crate) const VERSION: u16 = 1;
 const HEADER_BYTES: usize = 3;
 
 pub(crate) fn encode<T: Serialize>(kind: Kind, value: &T) -> Vec<u8> {
-    let mut bytes = vec![kind as u8];
-    bytes.extend_from_slice(&VERSION.to_le_bytes());
-    bytes.extend_from_slice(&antfarm_binary::encode(value));
-    bytes
+    antfarm_binary::encode(&(kind as u8, VERSION.to_le_bytes(), value))
 }
 
 pub(crate) fn is_of_kind(kind: Kind, bytes: &[u8]) -> bool {

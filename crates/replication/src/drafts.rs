@@ -63,29 +63,25 @@ impl Drafting {
     pub(crate) fn drafts_for(&self, entry: &Entry) -> Drafts {
         let mut drafts = Drafts::default();
         for command in &entry.commands {
-            let scheduled = command.scheduled_graph().cloned().map(GraphSource::Inline);
-            let source = if let Command::Submit(source) = command { Some(source) } else { scheduled.as_ref() };
-            let Some(source) = source else { continue };
-            if let Some(draft) = self.draft_of(source) {
+            for graph in command.inline_graphs() {
+                drafts.add(Draft::read(vec![Arc::clone(graph)]));
+            }
+            if let Command::Submit(GraphSource::Uploaded { upload, parts }) = command
+                && let Some(draft) = self.draft_of_upload(*upload, *parts)
+            {
                 drafts.add(draft);
             }
         }
         drafts
     }
 
-    fn draft_of(&self, source: &GraphSource) -> Option<Draft> {
-        let parts = match source {
-            GraphSource::Inline(bytes) => vec![Arc::clone(bytes)],
-            GraphSource::Uploaded { upload, parts } => {
-                let started = self.started().remove(upload);
-                if let Some(pending) = started {
-                    return pending.draft.lock().unwrap_or_else(PoisonError::into_inner).take();
-                }
-                // No draft was started because the parts came from a snapshot. `apply` reports missing parts.
-                self.feed.read(|state| state.uploaded(*upload, *parts))?
-            }
-        };
-        Some(Draft::read(parts))
+    fn draft_of_upload(&self, upload: u64, parts: u32) -> Option<Draft> {
+        let started = self.started().remove(&upload);
+        match started {
+            Some(pending) => pending.draft.lock().unwrap_or_else(PoisonError::into_inner).take(),
+            // The parts came from a snapshot. `apply` reports missing parts.
+            None => self.feed.read(|state| state.uploaded(upload, parts)).map(Draft::read),
+        }
     }
 
     /// Starts drafts for the uploads that `entry` completed, and drops the drafts of removed uploads. Call after

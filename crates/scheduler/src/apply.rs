@@ -154,6 +154,7 @@ impl Step<'_> {
             Command::DeleteTool { name } => self.delete_tool(name),
             Command::Upload { upload, part, bytes, parts: _ } => self.upload(*upload, *part, bytes),
             Command::Submit(source) => self.submit(source),
+            Command::SubmitBatch(graphs) => self.submit_batch(graphs),
             Command::CancelGraph { graph } => self.cancel_graph(*graph, None),
             Command::PauseGraph { graph } => self.pause_graph(*graph),
             Command::ResumeGraph { graph } => self.resume_graph(*graph, None),

@@ -218,6 +218,8 @@ pub enum Command {
     Flow(Box<FlowCommand>),
     /// A command about capacities, reservations or usage. Needs feature level 3.
     Resources(Box<ResourceCommand>),
+    /// Submits all of these encoded graphs, or none if one is refused. Needs feature level 3.
+    SubmitBatch(Vec<Arc<[u8]>>),
 }
 
 impl Command {
@@ -230,6 +232,17 @@ impl Command {
     /// A [`Command::DefineTool`].
     pub fn define_tool(tool: impl Into<Tool>) -> Self {
         Self::DefineTool(Box::new(tool.into()))
+    }
+
+    /// The encoded graphs that this command submits and carries whole.
+    #[doc(hidden)]
+    #[expect(clippy::wildcard_enum_match_arm, reason = "of the other commands, only a schedule's can submit a graph")]
+    pub fn inline_graphs(&self) -> &[Arc<[u8]>] {
+        match self {
+            Self::Submit(GraphSource::Inline(graph)) => std::slice::from_ref(graph),
+            Self::SubmitBatch(graphs) => graphs,
+            _ => self.scheduled_graph().map_or(&[], std::slice::from_ref),
+        }
     }
 
     /// Merges `next` into this command if it is the same report for the adjacent attempts. Returns whether it did. The

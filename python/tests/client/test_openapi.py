@@ -23,6 +23,7 @@ DIGEST = "0" * 64
 # A value for each parameter whose annotation does not suggest one.
 ARGUMENTS = {
     "document": {"nodes": {}},
+    "documents": [{"id": "a", "nodes": {}}],
     "params": {"NAME": 1},
     "files": {"a": b""},
     "manifest": {"name": "a", "cost_class": "io"},

@@ -42,6 +42,14 @@ def test_yaml_with_parameters_runs_once_per_id(client, name):
     assert list(client.graphs(search=name)) == []
 
 
+def test_the_graphs_of_a_batch_share_its_files(client, name):
+    graphs = [{"id": name + n, "files": [n], "nodes": {"a": {"run": f"cat {n}", "output": "json"}}} for n in "ab"]
+    for created in (2, 0):
+        assert client.submit_batch(iter(graphs), files={"a": b"1", "b": b"2"})["created"] == created
+    assert [client.wait(graph["id"])["state"] for graph in graphs] == ["succeeded"] * 2
+    assert [client.result(graph["id"], "a") for graph in graphs] == [1, 2]
+
+
 def test_an_invalid_graph_lists_its_errors(client, name):
     with pytest.raises(errors.InvalidError, match="absent") as raised:
         client.submit({"id": name, "nodes": {"a": {"tool": "echo", "after": ["absent"]}}})

@@ -150,6 +150,10 @@ impl<'a> Calls<'a> {
                 json!({"from": day, "to": day})
             }
             O::SubmitGraph => graph(0),
+O::SubmitBatch => {
+let ids = [format!("batch-{number}"), format!("batch-after-{}", seen.count)];
+json!({"graphs": ids.map(|id| json!({"id": id, "nodes": graph(number)["nodes"]}))})
+}
             O::RetryGraph => json!({"run": change.run()}),
             O::DecideNode => json!({"verdict": "succeed", "fence": self.fence, "result": number}),
             O::ApproveNode | O::RejectNode => json!({"why": number.to_string()}),
@@ -216,7 +220,8 @@ impl<'a> Calls<'a> {
                     .cloned()
                     .collect()
             }
-            Subject::Tool => self.get("/v1/tools/subject").await?,
+            Subject::Batches => self.get("/v1/graphs?search=batch").await?["graphs"].take(),
+Subject::Tool => self.get("/v1/tools/subject").await?,
             Subject::Store => json!(self.adoptions().await?),
             Subject::Inherited => self.get("/v1/store/inherited").await?,
         };
@@ -313,7 +318,8 @@ fn value(subject: Subject, view: &Json) -> anyhow::Result<Value> {
             let phase = if find(view, "state", &json!("active")).is_null() { Phase::Ended } else { Phase::Active };
             Value::new(phase, 0, u32::try_from(view.as_array().map_or(0, Vec::len))?)
         }
-        Subject::Tool => Value::new(Phase::Active, number(&view["retries"])?, 0),
+        Subject::Batches => Value::new(Phase::Active, 0, u32::try_from(view.as_array().map_or(0, Vec::len))?),
+Subject::Tool => Value::new(Phase::Active, number(&view["retries"])?, 0),
         Subject::Store => Value::new(Phase::Active, 0, number(view)?),
     })
 }

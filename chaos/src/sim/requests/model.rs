@@ -24,6 +24,8 @@ pub(super) enum Subject {
     /// An approval that callers approve. It takes only one answer, so each route has its own.
     Approved,
     Rejected,
+/// The graphs that batches add, two at a time. The second id is free only if the caller saw all earlier batches.
+Batches,
 }
 
 /// The state of a subject.
@@ -32,7 +34,8 @@ pub(super) struct Value {
     pub(super) phase: Phase,
     /// The [`Change::number`] of the change that last defined the subject. For `Subject::Leader`, the leader's id.
     pub(super) version: u32,
-    /// The number of runs of a graph or schedule, of tokens that have had the subject's name, or of adoptions.
+    /// The number of runs of a graph or schedule, of tokens that have had the subject's name, of adoptions, or of
+    /// graphs from batches.
     pub(super) count: u32,
 }
 
@@ -85,6 +88,7 @@ impl Subject {
             O::PruneStore => Self::Inherited,
             O::ApproveNode => Self::Approved,
             O::RejectNode => Self::Rejected,
+O::SubmitBatch => Self::Batches,
             _ => return None,
         })
     }
@@ -154,6 +158,7 @@ impl Change {
                 (phase == Paused).then_some(Value::new(Ended, self.number, 0))
             }
             O::AdoptStore => Some(counted),
+O::SubmitBatch => (count == self.seen.count).then_some(Value::new(Active, 0, count + 2)),
             O::RevokeForager | O::PruneStore => Some(value.with(Ended)),
             O::CreateToken => (phase != Active).then_some(counted.with(Active)),
             O::RevokeToken => (phase != Absent).then_some(value.with(Ended)),

@@ -190,6 +190,23 @@ impl CountsView {
     }
 }
 
+/// The response to a batch of graphs.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[non_exhaustive]
+pub struct SubmittedBatch {
+    /// The number of new graphs. The others had been submitted before.
+    pub created: usize,
+    /// Likely mistakes, with paths such as `graphs[3].nodes.report.deadline`.
+    #[serde(default)]
+    pub warnings: Vec<WarningView>,
+}
+
+impl SubmittedBatch {
+    /// The maximum number of graphs in a batch.
+    pub const MAX_GRAPHS: usize = 1_000;
+}
+
 /// A likely mistake in a valid graph.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema))]

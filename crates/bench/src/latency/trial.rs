@@ -48,6 +48,8 @@ pub(super) struct Trial {
 pub(super) struct Run {
     /// The time from sending a submission until a response reports that the node succeeded.
     pub(super) round_trip: Percentiles,
+    /// The same without pauses between the round trips.
+    pub(super) back_to_back: Percentiles,
     /// The leader's mean commit and fsync times during the round trips.
     #[serde(flatten)]
     pub(super) stages: Stages,
@@ -71,8 +73,9 @@ impl Trial {
         let before = cluster.healthy().await?;
         let leader = cluster.client_of(before.leader)?;
         let stages = Stages::begin(&leader).await?;
-        let trips = round_trips(&cluster, self.trips).await?;
+        let trips = round_trips(&cluster, self.trips, true).await?;
         let stages = stages.end(&leader).await?;
+        let back_to_back = Percentiles::of(&round_trips(&cluster, self.trips, false).await?)?;
         let load = Load::of(cluster.client.clone(), self.rate.div_ceil(NODES), |_| chains_of_two());
         sleep(WARM_UP).await;
         let began = SystemClocks::monotonic();
@@ -90,6 +93,7 @@ impl Trial {
         let started = u32::try_from(waits.len()).unwrap_or(u32::MAX);
         Ok(Run {
             round_trip: Percentiles::of(&trips)?,
+            back_to_back,
             stages,
             ready_to_start: Percentiles::of(&waits)?,
             started_per_second: f64::from(started) / ended.saturating_sub(began).as_secs_f64(),
@@ -98,11 +102,13 @@ impl Trial {
 }
 
 /// Submits nodes one after another, and returns how long each took.
-async fn round_trips(cluster: &Cluster, number: u32) -> anyhow::Result<Vec<Duration>> {
+async fn round_trips(cluster: &Cluster, number: u32, pauses: bool) -> anyhow::Result<Vec<Duration>> {
     let mut times = Vec::new();
     for trip in 0..WARM_TRIPS + number {
-        sleep(cluster.env.jitter(MAX_PAUSE)).await;
-        let time = round_trip(&cluster.client, &format!("trip-{trip}")).await?;
+        if pauses {
+            sleep(cluster.env.jitter(MAX_PAUSE)).await;
+        }
+        let time = round_trip(&cluster.client, &format!("trip-{pauses}-{trip}")).await?;
         if trip >= WARM_TRIPS {
             times.push(time);
         }

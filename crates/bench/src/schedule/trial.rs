@@ -1,12 +1,14 @@
 //! One run on a new cluster: warms up, measures the work, and checks the number of tool calls.
 
+use std::collections::BTreeMap;
 use std::fs;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
 use antfarm_cli_support::logging;
-use antfarm_client::{Ask, Client, Page, Submitted};
+use antfarm_client::api::views::GraphView;
+use antfarm_client::{Ask, Client, Page};
 use antfarm_env::SystemClocks;
 use antfarm_forager::Calls;
 use antfarm_model::GraphNo;
@@ -17,7 +19,7 @@ use tokio::sync::Semaphore;
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 
-use super::work::{Document, Pattern};
+use super::work::{BATCH, Document, Pattern};
 use crate::cluster::{Cluster, Shape, Target};
 use crate::usage::Usage;
 
@@ -96,17 +98,17 @@ impl Trial {
             client.put_tool(&ManifestDocument::from(&tool.manifest)).await?;
         }
         let warm_nodes = (self.nodes / 10).clamp(1, MAX_WARM_UP);
-        let warm_graphs = if self.pattern == Pattern::Requests { warm_nodes } else { 1 };
-        let warm_up = self.pattern.documents("warm-up", warm_nodes, warm_graphs);
-        let mut expected = run_graphs(&client, self.pattern, warm_up).await?.calls;
-        let warm = expected.number;
-        let documents = self.pattern.documents("work", self.nodes, self.graphs);
+        let warm_graphs = if self.pattern.is_graph_per_node() { warm_nodes } else { 1 };
+        let mut warm_up = self.pattern.documents("warm-up", warm_nodes, warm_graphs);
+        run_graphs(&client, self.pattern, &mut warm_up).await?;
+        let warm: u64 = warm_up.iter().map(Document::instance_count).sum();
+        let mut documents = self.pattern.documents("work", self.nodes, self.graphs);
         let used = Usage::now(&cluster).await?;
-        let work = timeout(WORK_TIMEOUT, run_graphs(&client, self.pattern, documents)).await;
-        let work = work.with_context(|| format!("the work is not done after {} s", WORK_TIMEOUT.as_secs()))??;
+        let work = timeout(WORK_TIMEOUT, run_graphs(&client, self.pattern, &mut documents)).await;
+        let took = work.with_context(|| format!("the work is not done after {} s", WORK_TIMEOUT.as_secs()))??;
         let used = Usage::now(&cluster).await?.since(&used);
         let after = cluster.healthy().await?;
-        expected.add(work.calls);
+        let expected = expected_calls(&client, warm_up.iter().chain(&documents)).await?;
         let calls = count(&cluster.stop().await.foragers)?;
         ensure!(
             calls == expected,
@@ -119,7 +121,7 @@ impl Trial {
         let nodes = calls as f64;
         let micros = |time: Duration| time.as_secs_f64() * 1e6 / nodes;
         Ok(Run {
-            nodes_per_second: nodes / work.took.as_secs_f64(),
+            nodes_per_second: nodes / took.as_secs_f64(),
             cpu_us_per_node: Cpu {
                 queens: micros(used.queens),
                 foragers: micros(used.foragers),
@@ -133,57 +135,64 @@ impl Trial {
     }
 }
 
-/// A completed workload.
-struct Done {
-    /// The time from the start of the first submission until a read shows that the last graph succeeded.
-    took: Duration,
-    /// The tool calls that the workload should cause.
-    calls: Calls,
-}
-
-/// Submits graphs and waits for their success.
-async fn run_graphs(client: &Client, pattern: Pattern, mut documents: Vec<Document>) -> anyhow::Result<Done> {
-    let bodies: Vec<String> = documents.iter_mut().map(|document| std::mem::take(&mut document.body)).collect();
+/// Submits graphs, and returns the time until a read shows that the last one succeeded.
+async fn run_graphs(client: &Client, pattern: Pattern, documents: &mut [Document]) -> anyhow::Result<Duration> {
+    let bodies = |some: &mut [Document]| some.iter_mut().map(|document| std::mem::take(&mut document.body)).collect();
+    let requests = documents.chunks_mut(if pattern == Pattern::Batches { BATCH } else { 1 }).map(bodies).collect();
     let began = SystemClocks::monotonic();
-    let submitted = submit(client, bodies, pattern.clients()).await?;
-    if pattern == Pattern::Requests {
-        wait_for_all(client, &submitted).await?;
+    submit(client, pattern, requests).await?;
+    if pattern.is_graph_per_node() {
+        // There are too many graphs to read one by one.
+        wait_for_success(client, &documents.last().context("no graph was submitted")?.id).await?;
+        for state in ["running", "failed"] {
+            for graph in list(client, state).await? {
+                wait_for_success(client, &graph.id).await?;
+            }
+        }
     } else {
-        for document in &documents {
+        for document in documents {
             wait_for_success(client, &document.id).await?;
         }
     }
-    let took = SystemClocks::monotonic().saturating_sub(began);
+    Ok(SystemClocks::monotonic().saturating_sub(began))
+}
+
+/// Sends the requests, each with one graph or a batch.
+async fn submit(client: &Client, pattern: Pattern, requests: Vec<Vec<String>>) -> anyhow::Result<()> {
+    let in_flight = Arc::new(Semaphore::new(pattern.clients()));
+    let mut submissions = JoinSet::new();
+    for mut bodies in requests {
+        let (client, permit) = (client.clone(), in_flight.clone().acquire_owned().await?);
+        submissions.spawn(async move {
+            let _permit = permit;
+            if pattern == Pattern::Batches {
+                client.submit_batch(&bodies, None).await.map(drop)
+            } else {
+                client.submit(bodies.remove(0), "application/x-ndjson").await.map(drop)
+            }
+        });
+    }
+    while let Some(submitted) = submissions.join_next().await {
+        submitted??;
+    }
+    Ok(())
+}
+
+/// The tool calls that the submitted documents should have caused.
+async fn expected_calls(client: &Client, documents: impl Iterator<Item = &Document>) -> anyhow::Result<Calls> {
+    let graphs = list(client, "succeeded").await?;
+    let graphs: BTreeMap<_, _> = graphs.iter().map(|graph| (&graph.id, graph)).collect();
     let mut calls = Calls::default();
-    for (document, submitted) in documents.iter().zip(&submitted) {
+    for document in documents {
+        let graph = graphs.get(&document.id).with_context(|| format!("graph {} did not succeed", document.id))?;
         ensure!(
-            u64::from(submitted.graph.nodes.total) == document.instance_count(),
+            u64::from(graph.nodes.total) == document.instance_count(),
             "graph {} has a different node count than was submitted",
             document.id
         );
-        calls.add(document.calls(GraphNo(submitted.graph.number)));
+        calls.add(document.calls(GraphNo(graph.number)));
     }
-    Ok(Done { took, calls })
-}
-
-/// Submits graphs, and returns the responses in the same order.
-async fn submit(client: &Client, bodies: Vec<String>, clients: usize) -> anyhow::Result<Vec<Submitted>> {
-    let in_flight = Arc::new(Semaphore::new(clients));
-    let mut submissions = JoinSet::new();
-    for (place, body) in bodies.into_iter().enumerate() {
-        let (client, permit) = (client.clone(), in_flight.clone().acquire_owned().await?);
-        submissions.spawn(async move {
-            let submitted = client.submit(body, "application/x-ndjson").await;
-            drop(permit);
-            submitted.map(|submitted| (place, submitted))
-        });
-    }
-    let mut submitted = Vec::new();
-    while let Some(one) = submissions.join_next().await {
-        submitted.push(one??);
-    }
-    submitted.sort_by_key(|(place, _)| *place);
-    Ok(submitted.into_iter().map(|(_, submitted)| submitted).collect())
+    Ok(calls)
 }
 
 /// Waits until a linearizable read shows that a graph succeeded.
@@ -198,23 +207,15 @@ async fn wait_for_success(client: &Client, id: &str) -> anyhow::Result<()> {
     }
 }
 
-/// Waits until all graphs have succeeded. There are too many to read one by one, so this lists the graphs that have not
-/// succeeded yet.
-async fn wait_for_all(client: &Client, submitted: &[Submitted]) -> anyhow::Result<()> {
-    let last = submitted.iter().max_by_key(|submitted| submitted.graph.number);
-    wait_for_success(client, &last.context("no graph was submitted")?.graph.id).await?;
-    for state in ["running", "failed"] {
-        let mut page = Page { state: Some(state.to_owned()), ..Page::first() };
-        loop {
-            let listed = client.graphs(&page).await?;
-            for graph in &listed.graphs {
-                wait_for_success(client, &graph.id).await?;
-            }
-            let Some(next) = listed.next else { break };
-            page.after = Some(next);
-        }
+/// Lists the graphs in a state.
+async fn list(client: &Client, state: &str) -> anyhow::Result<Vec<GraphView>> {
+    let (mut graphs, mut page) = (Vec::new(), Page { state: Some(state.to_owned()), ..Page::first() });
+    loop {
+        let listed = client.graphs(&page).await?;
+        graphs.extend(listed.graphs);
+        let Some(next) = listed.next else { return Ok(graphs) };
+        page.after = Some(next);
     }
-    Ok(())
 }
 
 /// Sums the tool calls that the foragers report in their logs.

@@ -19,6 +19,9 @@ pub(crate) const PROGRAM: &str = "true";
 /// The length of the text that each node of the `Requests` pattern echoes.
 const PAYLOAD_BYTES: usize = 1_000;
 
+/// The number of graphs in each request of the `Batches` pattern.
+pub(super) const BATCH: usize = 32;
+
 /// How nodes are submitted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum, Serialize)]
 #[serde(rename_all = "snake_case")]
@@ -35,12 +38,14 @@ pub(crate) enum Pattern {
     Guarded,
     /// In graphs of one node with 1 KB of arguments and result, from 64 clients
     Requests,
+    /// The same, submitted in batches of 32
+    Batches,
 }
 
 /// A graph that is to be submitted.
 pub(super) struct Document {
     pub(super) id: String,
-    /// The graph as NDJSON: a header line, and then one line per node.
+    /// The graph as NDJSON, or for a batch as JSON.
     pub(super) body: String,
     nodes: u32,
     /// Instances per node.
@@ -60,7 +65,7 @@ impl Pattern {
             Self::Array => 400_000,
             Self::Listed | Self::Program => 100_000,
             Self::Chains => 1_000 * CHAIN,
-            Self::Guarded | Self::Requests => 20_000,
+            Self::Guarded | Self::Requests | Self::Batches => 20_000,
         }
     }
 
@@ -68,14 +73,19 @@ impl Pattern {
     pub(super) fn graphs(self, nodes: u32) -> u32 {
         match self {
             Self::Listed => 100,
-            Self::Requests => nodes,
+            Self::Requests | Self::Batches => nodes,
             Self::Array | Self::Chains | Self::Program | Self::Guarded => 1,
         }
     }
 
+    /// Whether each node is a graph of its own.
+    pub(super) fn is_graph_per_node(self) -> bool {
+        matches!(self, Self::Requests | Self::Batches)
+    }
+
     /// The number of concurrent submissions.
     pub(super) fn clients(self) -> usize {
-        if self == Self::Requests { 64 } else { 4 }
+        if self.is_graph_per_node() { 64 } else { 4 }
     }
 
     /// The tools that foragers need for this pattern, besides the built-in ones.
@@ -83,7 +93,7 @@ impl Pattern {
         let effects = match self {
             Self::Program => EffectClass::Pure,
             Self::Guarded => EffectClass::Guarded,
-            Self::Array | Self::Listed | Self::Chains | Self::Requests => return Ok(Vec::new()),
+            Self::Array | Self::Listed | Self::Chains | Self::Requests | Self::Batches => return Ok(Vec::new()),
         };
         let name = Name::new(PROGRAM).context("it has the form of a name")?;
         let manifest = Manifest { effects, ..Manifest::new(name, CostClass::Cpu) };
@@ -116,7 +126,7 @@ impl Pattern {
                 (0..nodes).for_each(|node| line(format_args!("\"id\":\"node-{node}\",\"tool\":\"noop\"")));
                 (nodes, 1)
             }
-            Self::Requests => {
+            Self::Requests | Self::Batches => {
                 let payload = ".".repeat(PAYLOAD_BYTES);
                 for node in 0..nodes {
                     line(format_args!("\"id\":\"node-{node}\",\"tool\":\"echo\",\"args\":\"{payload}\""));
@@ -136,6 +146,9 @@ impl Pattern {
                 (nodes.div_ceil(CHAIN) * CHAIN, 1)
             }
         };
+        if self == Self::Batches {
+            body = format!(r#"{{"id":"{id}","nodes":[{}]}}"#, body.lines().skip(1).collect::<Vec<_>>().join(","));
+        }
         Document { id, body, nodes, instances }
     }
 }
@@ -165,7 +178,9 @@ mod tests {
     fn every_workload_pattern_builds_valid_graphs_with_the_requested_instance_count() {
         for pattern in Pattern::value_variants() {
             for document in pattern.documents("work", 60, 3) {
-                let graph = document::parse_ndjson_graph(document.body.as_bytes(), &Limits::default());
+                let parse =
+                    if *pattern == Pattern::Batches { document::parse_graph } else { document::parse_ndjson_graph };
+                let graph = parse(document.body.as_bytes(), &Limits::default());
                 let graph = graph.unwrap_or_else(|faults| panic!("{pattern:?}: {faults:?}"));
                 assert_eq!(document.instance_count(), 20, "{pattern:?}");
                 assert_eq!(document.calls(GraphNo(1)).number, 20, "{pattern:?}");

@@ -19,13 +19,10 @@ const MAX_COPIED_BYTES: u64 = 32 << 20;
 
 /// Whether a document might use aliases or parameters. If so, its size does not bound the cost of reading it.
 pub fn may_expand(bytes: &[u8]) -> bool {
-    let starts_parameter = |at| {
-        matches!(
-            bytes[at..],
-            [b'$', b'p', b'a', b'r', b'a', b'm', ..] | [b'p', b'a', b'r', b'a', b'm', b's', ..] | [b'{', b'{', ..]
-        )
-    };
-    (bytes.contains(&b'&') && bytes.contains(&b'*')) || (0..bytes.len()).any(starts_parameter)
+    // Bytes that are not UTF-8 are refused before they are parsed.
+    std::str::from_utf8(bytes).is_ok_and(|text| {
+        (text.contains('&') && text.contains('*')) || ["$param", "params", "{{"].iter().any(|it| text.contains(it))
+    })
 }
 
 /// Counts a document's values and expansions, and fails when they exceed the limits.

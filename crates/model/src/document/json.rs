@@ -181,7 +181,9 @@ impl<'a> Reader<'a, '_> {
     /// Advances to the byte offset `end` in the current line, and counts the UTF-8 continuation bytes passed.
     fn advance(&mut self, end: usize) {
         let passed = &self.text.as_bytes()[self.at..end];
-        self.continuation_bytes += passed.iter().filter(|byte| *byte & 0xC0 == 0x80).count();
+        if !passed.is_ascii() {
+            self.continuation_bytes += passed.iter().filter(|byte| *byte & 0xC0 == 0x80).count();
+        }
         self.at = end;
     }
 

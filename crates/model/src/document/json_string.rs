@@ -30,8 +30,7 @@ pub(super) fn read(text: &str, start: usize) -> Result<(Cow<'_, str>, usize), Sy
 
 /// The offset of the next quote or backslash.
 fn plain_end(text: &str, begin: usize) -> Result<usize, SyntaxError> {
-    let special = |byte: &u8| matches!(byte, b'"' | b'\\' | 0..0x20);
-    let Some(length) = text.as_bytes()[begin..].iter().position(special) else {
+    let Some(length) = find_special(&text.as_bytes()[begin..]) else {
         return Err(SyntaxError { at: text.len(), message: "the document ends inside a string" });
     };
     let at = begin + length;
@@ -42,6 +41,16 @@ fn plain_end(text: &str, begin: usize) -> Result<usize, SyntaxError> {
         });
     }
     Ok(at)
+}
+
+/// The offset of the first byte that a string must escape.
+fn find_special(bytes: &[u8]) -> Option<usize> {
+    const BLOCK: usize = 16;
+    let is_special = |byte: &u8| matches!(byte, b'"' | b'\\' | 0..0x20);
+    // Without an early exit, a block is checked with a few vector instructions.
+    let is_plain = |block: &&[u8; BLOCK]| !block.iter().fold(false, |found, byte| found | is_special(byte));
+    let plain = BLOCK * bytes.as_chunks().0.iter().take_while(is_plain).count();
+    bytes[plain..].iter().position(is_special).map(|at| plain + at)
 }
 
 /// Reads the escape whose backslash is at `at`. Returns its character and its end offset.
@@ -116,7 +125,7 @@ pub fn json_string(text: &str) -> String {
 pub(super) fn write(json: &mut String, text: &str) {
     json.push('"');
     let mut rest = text;
-    while let Some(at) = rest.bytes().position(|byte| matches!(byte, b'"' | b'\\' | 0..0x20)) {
+    while let Some(at) = find_special(rest.as_bytes()) {
         json.push_str(&rest[..at]);
         match rest.as_bytes()[at] {
             b'"' => json.push_str("\\\""),

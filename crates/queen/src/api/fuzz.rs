@@ -8,7 +8,7 @@ use antfarm_model::{Limits, Manifest, WallTime, document};
 use serde_json::Value;
 
 use crate::api::http::extract::json;
-use crate::api::resources::graphs::submit;
+use crate::api::resources::graphs::{batch, submit};
 use crate::api::resources::tools;
 use crate::config::QueenConfig;
 
@@ -57,7 +57,9 @@ fn read_submission(is_ndjson: bool) -> impl Fn(&[u8]) -> Option<()> + Sync {
     let options =
         document::ReadOptions::new(if is_ndjson { document::Format::Ndjson } else { document::Format::Detect });
     move |bytes| {
-        let read = submit::read(bytes, &options, &Limits::default(), &known, WallTime(0), &|_| false);
+        let reader =
+            submit::Reader { limits: Limits::default(), known: &known, now: WallTime(0), was_removed: &|_| false };
+        let read = reader.read(bytes, &options);
         read.map(drop).inspect_err(|errors| errors.iter().for_each(|error| drop(error.to_string()))).ok()
     }
 }
@@ -73,6 +75,22 @@ fn arbitrary_graph_bodies_decode_without_panic_in_bounded_memory() {
         .dense(|elements| format!("{{\"id\":\"g\",\"nodes\":[{}0]}}", "0,".repeat(elements)).into())
         .dense(|elements| format!("{{{}a}}", "a,".repeat(elements)).into())
         .run(read_submission(false), |_, ()| ());
+}
+
+#[test]
+fn arbitrary_batches_decode_without_panic_in_bounded_memory() {
+    let (known, options) = (["echo".to_owned()], document::ReadOptions::new(document::Format::Json));
+    let read = |bytes: &[u8]| {
+        let reader = submit::Reader { limits: Limits::default(), known: &known, now: WallTime(0), was_removed: &|_| false };
+        batch::read(bytes, &reader, &options).map(drop).ok()
+    };
+    Target::new(FOLDER, "arbitrary_batches_decode_without_panic_in_bounded_memory")
+        .sample(r#"{"graphs": [{"id": "g", "nodes": {"a": {"tool": "echo"}}}, {"id": "h", "nodes": {"a": {"run": "x"}}}]}"#)
+        .tokens(TOKENS)
+        .takes(DOCUMENT_FACTOR)
+        .beside(DOCUMENT_BYTES)
+        .dense(|elements| format!("{{\"graphs\":[{}0]}}", "0,".repeat(elements)).into())
+        .run(read, |_, ()| ());
 }
 
 #[test]

@@ -38,6 +38,10 @@ pub(crate) struct Demand {
 }
 
 impl Demand {
+    pub(crate) const fn plus(self, other: Self) -> Self {
+        Self { state_bytes: self.state_bytes + other.state_bytes, log_bytes: self.log_bytes + other.log_bytes }
+    }
+
     /// The memory and disk that a graph needs to run to completion, excluding results.
     pub(crate) fn of_graph(graph: &GraphDefinition, encoded_bytes: usize) -> Self {
         let nodes: u64 = graph.nodes.iter().map(|node| NODE_BYTES + INSTANCE_BYTES * u64::from(node.instances())).sum();

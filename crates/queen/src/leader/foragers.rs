@@ -130,7 +130,8 @@ impl Foragers {
                     | Reply::Retried { .. }
                     | Reply::SchedulePut { .. }
                     | Reply::Triggered { .. }
-                    | Reply::Backfilled { .. },
+                    | Reply::Backfilled { .. }
+                    | Reply::BatchSubmitted { .. },
                 ),
             )
             | None => {}

@@ -176,6 +176,7 @@ fn size_of_command(command: &Command) -> usize {
             text.map_or(0, |text| text.len()) + outcome.outputs().map_or(0, |_| OUTPUTS_BYTES)
         }
         Command::Upload { bytes, .. } | Command::Submit(GraphSource::Inline(bytes)) => bytes.len(),
+        Command::SubmitBatch(graphs) => graphs.iter().map(|graph| size_of::<u64>() + graph.len()).sum(),
         Command::Register(registration) => registration.known.len() * 32 + registration.tools.len() * 130,
         Command::Decide(_) => 1 << 17,
         Command::Lease(LeaseCommand::Leave { unconfirmed, .. }) => 130 + unconfirmed.len() * 32,

@@ -7,6 +7,7 @@ mod approvals;
 mod archive;
 mod authorization;
 mod backups;
+mod batches;
 mod bundles;
 mod capacity;
 mod clocks;

@@ -3,6 +3,7 @@
 //! A draft depends only on the graph's bytes, so the outcome of a submission is the same with or without a draft. Given
 //! a draft, `apply` skips decoding and only inserts the graph into the state.
 
+use std::collections::VecDeque;
 use std::mem::take;
 use std::sync::Arc;
 
@@ -44,7 +45,7 @@ pub(crate) struct Content {
 
 /// The drafts for an entry's submissions.
 #[derive(Debug, Default)]
-pub struct Drafts(Vec<Draft>);
+pub struct Drafts(VecDeque<Draft>);
 
 impl Draft {
     /// Decodes the graph from the concatenation of `parts`. O(n log n).
@@ -71,13 +72,13 @@ impl Draft {
 impl Drafts {
     /// Adds a draft.
     pub fn add(&mut self, draft: Draft) {
-        self.0.push(draft);
+        self.0.push_back(draft);
     }
 
-    /// Removes and returns the draft that was decoded from `parts`, if any.
+    /// Removes and returns the draft that was decoded from `parts`, if any. O(1) in the order of `add`.
     pub(crate) fn take(&mut self, parts: &[Arc<[u8]>]) -> Option<Draft> {
         let at = self.0.iter().position(|draft| draft.is_of(parts))?;
-        Some(self.0.swap_remove(at))
+        self.0.remove(at)
     }
 }
 

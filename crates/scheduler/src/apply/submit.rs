@@ -1,4 +1,4 @@
-//! `Submit`: adds a graph atomically.
+//! `Submit` and `SubmitBatch`: add graphs atomically.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -20,13 +20,44 @@ use crate::state::{
 impl Step<'_> {
     pub(super) fn submit(&mut self, source: &GraphSource) -> Answer {
         let parts = self.take_parts(source)?;
-        let content = self.drafts.take(&parts).unwrap_or_else(|| Draft::read(parts)).into_content()?;
-        let unknown_bundle = || self.check_bundle(content.shape().bundle()).err().map(Err);
-        if let Some(answer) = self.find_duplicate(&content).transpose().or_else(unknown_bundle) {
+        let content = self.decode(parts)?;
+        if let Some(answer) = self.check_submission(&content).transpose() {
             self.state.garbage.discard(content.shape().node_count(), content);
             return answer;
         }
-        Ok(Reply::Submitted { graph: self.insert_graph(content)?, new: true })
+        Ok(Reply::Submitted { graph: self.insert_graph(content), new: true })
+    }
+
+    pub(super) fn submit_batch(&mut self, graphs: &[Arc<[u8]>]) -> Answer {
+        let (mut ids, mut new) = (BTreeSet::new(), Vec::with_capacity(graphs.len()));
+        for graph in graphs {
+            let content = self.decode(vec![Arc::clone(graph)])?;
+            if let Some(id) = ids.replace(content.shape().graph().id.clone()) {
+                return Err(Refusal::GraphConflict(id));
+            }
+            if self.check_submission(&content)?.is_none() {
+                new.push(content);
+            }
+        }
+        let created = new.len();
+        for content in new {
+            self.insert_graph(content);
+        }
+        Ok(Reply::BatchSubmitted { created })
+    }
+
+    fn decode(&mut self, parts: Vec<Arc<[u8]>>) -> Result<Content, Refusal> {
+        self.drafts.take(&parts).unwrap_or_else(|| Draft::read(parts)).into_content()
+    }
+
+    /// The reply to a repeated submission, or `None` if the graph is new and can be inserted.
+    fn check_submission(&self, content: &Content) -> Result<Option<Reply>, Refusal> {
+        if let Some(reply) = self.find_duplicate(content)? {
+            return Ok(Some(reply));
+        }
+        self.check_bundle(content.shape().bundle())?;
+        let unknown = content.outline.tools_without(|name| self.state.manifest(name).is_some());
+        if unknown.is_empty() { Ok(None) } else { Err(Refusal::UnknownTools(unknown)) }
     }
 
     /// The reply to a repeated submission, or `None` if the graph's id is unused.
@@ -59,9 +90,9 @@ impl Step<'_> {
         }
     }
 
-    /// Inserts a decoded graph. If making its root nodes ready would exceed the work budget, a task does that
+    /// Inserts a checked graph. If making its root nodes ready would exceed the work budget, a task does that
     /// incrementally.
-    fn insert_graph(&mut self, mut content: Content) -> Result<GraphNo, Refusal> {
+    fn insert_graph(&mut self, mut content: Content) -> GraphNo {
         let units =
             (content.ready.len() + content.later.len()) * cost::EVENT + content.roots.bucket_count() * cost::MOVE;
         let has_request = |tool: &Name| self.state.tool_resources(tool.as_str()).is_some();
@@ -74,7 +105,7 @@ impl Step<'_> {
         // Only the shell tool can have a manifest before it has a tool number. That tool gets the next free number.
         let unnumbered = |name: &str| Some(ToolUse::new(state.core.next_tool, state.manifest(name)?));
         let mut shape =
-            outline.using(|name| state.tool_use(name).or_else(|| unnumbered(name))).map_err(Refusal::UnknownTools)?;
+            outline.using(|name| state.tool_use(name).or_else(|| unnumbered(name))).expect("its tools have manifests");
         shape.set_anchor(Anchor { submitted_at: state.core.wall, ..Anchor::default() });
         let shape = Arc::new(shape);
         if shape.tools().iter().any(|used| used.tool == state.core.next_tool) {
@@ -132,7 +163,7 @@ impl Step<'_> {
         for node in later {
             self.resolve_node(no, &shape, node);
         }
-        Ok(no)
+        no
     }
 }
 

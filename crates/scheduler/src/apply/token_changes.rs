@@ -10,13 +10,19 @@ impl Step<'_> {
     /// Applies a command, and records it if it has an author and changes something.
     pub(super) fn apply_recorded(&mut self, command: &Command) -> Answer {
         let Some(by) = self.author.clone().filter(|_| self.state.archive().is_on()) else { return self.apply(command) };
-        let first_event = self.events.len();
+        let (first_event, first_graph) = (self.events.len(), self.state.core.next_graph);
         let reply = self.apply(command)?;
-        if let Some((action, subject)) = self.describe(command, &self.events[first_event..]) {
-            let (index, at) = (self.state.applied().index, self.wall());
-            let change = TokenChange { index, at, by, action: action.into(), subject: subject.into() };
-            let limit = TokenChange::MAX_PENDING / if matches!(command, Command::Submit(_)) { 2 } else { 1 };
-            let archive = &mut self.state.core.files.archive;
+        let events = &self.events[first_event..];
+        let (limit, changes) = if matches!(command, Command::Submit(_) | Command::SubmitBatch(_)) {
+            let added = (first_graph.0..self.state.core.next_graph.0).filter_map(|no| self.graph_id(GraphNo(no)));
+            (TokenChange::MAX_PENDING / 2, added.map(|id| ("graph_submitted", id.to_string())).collect())
+        } else {
+            (TokenChange::MAX_PENDING, Vec::from_iter(self.describe(command, events)))
+        };
+        let (index, at) = (self.state.applied().index, self.wall());
+        let archive = &mut self.state.core.files.archive;
+        for (action, subject) in changes {
+            let change = TokenChange { index, at, by: by.clone(), action: action.into(), subject: subject.into() };
             if archive.pending.len() < limit {
                 archive.pending.insert(archive.root.next_change, change);
                 archive.root.next_change = archive.root.next_change.saturating_add(1);
@@ -33,10 +39,6 @@ impl Step<'_> {
         let of_graph = |action, graph| Some((action, self.graph_id(graph)?.to_string())).filter(|_| !events.is_empty());
         let of_forager = |action, forager| Some((action, self.state.forager(forager)?.name.to_string()));
         match command {
-            Command::Submit(_) => events.iter().find_map(|event| match event {
-                Event::Graph { graph, .. } => of_graph("graph_submitted", *graph),
-                _ => None,
-            }),
             Command::CancelGraph { graph } => of_graph("graph_cancelled", *graph),
             Command::Flow(command) => match &**command {
                 FlowCommand::Cancel { graph, .. } => of_graph("graph_cancelled", *graph),

@@ -118,7 +118,7 @@ impl InFlight {
                 }
                 Command::Lease(command) => foragers.extend(command.blocked_forager(state)),
                 Command::Access(command) => foragers.extend(command.revoked_forager(state)),
-                Command::Submit(_) => noted.submits = true,
+                Command::Submit(_) | Command::SubmitBatch(_) => noted.submits = true,
                 Command::Resources(command) => noted.reserves |= matches!(**command, ResourceCommand::Reserve(_)),
                 Command::Schedule(_) => noted.submits |= command.scheduled_graph().is_some(),
                 #[expect(deprecated, reason = "released commands stay valid")]

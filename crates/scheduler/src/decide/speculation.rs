@@ -81,6 +81,9 @@ fn submitted(state: &State, commands: &[&Command]) -> Vec<PendingNode> {
         if command.scheduled_graph().is_some() {
             break; // later graph numbers are unpredictable: this run may or may not take one
         }
+        if matches!(command, Command::SubmitBatch(_)) {
+            break; // decoding it takes longer than waiting for the next entry
+        }
         let Command::Submit(source) = command else { continue };
         let GraphSource::Inline(bytes) = source else { break };
         if bytes.len() > MAX_GRAPH_BYTES {

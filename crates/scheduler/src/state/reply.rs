@@ -54,4 +54,9 @@ pub enum Reply {
         /// The number of requested times that were already queued or had a graph.
         existing: usize,
     },
+    /// Every graph of the batch was submitted, by this command or an earlier one.
+    BatchSubmitted {
+        /// The number of graphs that this command added.
+        created: usize,
+    },
 }

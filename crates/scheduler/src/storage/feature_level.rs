@@ -3,7 +3,7 @@
 use antfarm_model::FeatureLevel;
 
 use super::codec::GraphFormat;
-use crate::command::{CodecError, Command, Entry, FlowCommand, GraphSource, Refusal};
+use crate::command::{CodecError, Command, Entry, FlowCommand, Refusal};
 use crate::machine::State;
 use crate::storage::codec;
 
@@ -15,9 +15,9 @@ impl Command {
         codec::command_level(self).max(raised).max(of_graph)
     }
 
-    /// The format of the graph that this command carries.
+    /// The newest format of the graphs that this command carries.
     fn graph_format(&self) -> Option<GraphFormat> {
-        if let Self::Submit(GraphSource::Inline(bytes)) | Self::Upload { part: 0, bytes, .. } = self {
+        if let Self::Upload { part: 0, bytes, .. } = self {
             return Some(GraphFormat::of(bytes));
         }
         if let Self::Flow(command) = self
@@ -25,7 +25,7 @@ impl Command {
         {
             return Some(GraphFormat::of(bytes));
         }
-        self.scheduled_graph().map(|bytes| GraphFormat::of(bytes))
+        self.inline_graphs().iter().map(|bytes| GraphFormat::of(bytes)).max()
     }
 }
 

@@ -5,7 +5,7 @@ use antfarm_scheduler::{
     AccessCommand, ArchiveCommand, Command, LoadError, Refusal, Reply, Retry, Snapshot, State, TokenChange,
 };
 
-use crate::cluster::{Cluster, name, submission};
+use crate::cluster::{Cluster, name, submission, batch_of};
 
 const GRAPHS: [GraphNo; 2] = [GraphNo(1), GraphNo(2)];
 
@@ -109,4 +109,13 @@ fn pending_changes_are_bounded_and_submissions_are_dropped_first() {
     cluster.apply(by_token([&half[..], &[submit("g3")], &half, &half[..1]].concat()));
     assert_eq!(cluster.state.pending_changes().filter(|it| &*it.action == "a").count(), TokenChange::MAX_PENDING);
     assert_eq!((cluster.state.archive().dropped_changes, cluster.state.graph_count()), (2, 3));
+}
+
+#[test]
+fn each_new_graph_of_a_submitted_batch_is_a_change_of_its_token() {
+    let mut cluster = archiving();
+    cluster.apply(vec![submit("g4")]);
+    cluster.apply(by_token([batch_of(&["g3", "g4", "g5"].map(submit))]));
+    let changes: Vec<_> = cluster.state.pending_changes().map(|it| format!("{} {}", it.action, it.subject)).collect();
+    assert_eq!(changes, ["graph_submitted g3", "graph_submitted g5"]);
 }

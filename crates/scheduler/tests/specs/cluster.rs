@@ -25,6 +25,10 @@ pub(crate) fn submission(text: &str) -> Command {
     Command::Submit(GraphSource::Inline(GraphSource::encode_graph(&graph).into()))
 }
 
+pub(crate) fn batch_of(submissions: &[Command]) -> Command {
+    Command::SubmitBatch(submissions.iter().flat_map(Command::inline_graphs).cloned().collect())
+}
+
 /// A test cluster: the scheduler's state, with a simulated leader's clocks, liveness records and policy.
 pub(crate) struct Cluster {
     pub(crate) state: State,
@@ -116,7 +120,8 @@ impl Cluster {
             | Reply::Retried { .. }
             | Reply::SchedulePut { .. }
             | Reply::Triggered { .. }
-            | Reply::Backfilled { .. }) => {
+            | Reply::Backfilled { .. }
+            | Reply::BatchSubmitted { .. }) => {
                 panic!("registered, and was answered {other:?}")
             }
         }

@@ -1,6 +1,7 @@
 //! Specifications of the scheduler: one file for each rule, driven through `apply` and `decide` alone.
 
 mod archive;
+mod batches;
 mod cluster;
 mod pipeline;
 mod policies;

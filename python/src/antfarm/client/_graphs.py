@@ -1,6 +1,6 @@
 """Requests about graphs."""
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from time import monotonic, sleep
 from typing import Any, Literal, cast
 
@@ -26,6 +26,13 @@ class Graphs(Bundles):
         query = {"id": id} | {f"param.{name}": "null" if v is None else v for name, v in (params or {}).items()}
         request = route("POST /v1/graphs", query=query, body=document)
         return cast(views.Graph, self._send_with_files(request, files, is_safe=True).json())
+
+    def submit_batch(
+        self, documents: Iterable[Mapping[str, Any]], *, files: Files | None = None
+    ) -> views.SubmittedBatch:
+        """Submits up to 1,000 small graphs in one request: all of them, or none if one is refused."""
+        request = route("POST /v1/batches", body={"graphs": [dict(document) for document in documents]})
+        return cast(views.SubmittedBatch, self._send_with_files(request, files, is_safe=True).json())
 
     def graph(self, graph: str) -> views.GraphReport:
         """Returns the current state of a graph."""

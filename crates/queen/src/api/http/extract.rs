@@ -7,6 +7,7 @@ use antfarm_api::requests::{CommonQuery, NoQuery, Page, SearchQuery};
 use axum::extract::{FromRequestParts, Query};
 use axum::http::Uri;
 use axum::http::request::Parts;
+use serde::Deserialize;
 use serde::de::DeserializeOwned;
 
 use super::problem::Problem;
@@ -94,7 +95,7 @@ pub(crate) fn state_filter<T: Copy + Display>(page: &Page, states: &[T]) -> Resu
 }
 
 /// Parses a JSON object. An empty body is treated as `{}`.
-pub(crate) fn json<T: DeserializeOwned>(body: &[u8]) -> Result<T, Problem> {
+pub(crate) fn json<'a, T: Deserialize<'a>>(body: &'a [u8]) -> Result<T, Problem> {
     let body = match body.trim_ascii_start() {
         [] => b"{}",
         [b'{', ..] => body,

@@ -24,7 +24,7 @@ use crate::api::Api;
 use crate::api::resources::cluster::{self, backup, members, overview, restore, stored_backups, upgrade};
 use crate::api::resources::drills::{self, faults};
 use crate::api::resources::foragers::{self, session};
-use crate::api::resources::graphs::{self, cancel, durations, resume, retry, structure, submit, timeline};
+use crate::api::resources::graphs::{self, batch, cancel, durations, resume, retry, structure, submit, timeline};
 use crate::api::resources::nodes::{self, answer, attempts, decide, explain, files, logs, pending, results};
 use crate::api::resources::store::{self, prune};
 use crate::api::resources::{archive, bundles, dashboard, events, health, schedules, tokens, tools};
@@ -104,6 +104,7 @@ fn handler(operation: Operation, ends: &tunnel::Ends) -> (Handler, Option<Leader
         Operation::TransferLeadership => (Handler::new(cluster::transfer), current),
         Operation::ListGraphs => (Handler::new(graphs::list), current),
         Operation::SubmitGraph => (Handler::new(submit::submit), submitted),
+        Operation::SubmitBatch => (Handler::new(batch::submit), proposed),
         Operation::ShowGraph => (Handler::new(graphs::show), current),
         Operation::DeleteGraph => (Handler::new(graphs::delete), current),
         Operation::CancelGraph => (Handler::new(cancel::post), current),

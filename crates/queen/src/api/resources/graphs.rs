@@ -1,6 +1,7 @@
 //! Routes that list, show, wait for, pause and delete graphs.
 
 pub(crate) mod approvers;
+pub(crate) mod batch;
 pub(crate) mod cancel;
 pub(crate) mod durations;
 mod flow;

@@ -63,22 +63,25 @@ impl Outline {
             || self.0.tool_names.iter().any(has_default)
     }
 
+    /// The sorted names of the graph's tools that `has_manifest` rejects.
+    pub(crate) fn tools_without(&self, has_manifest: impl Fn(&str) -> bool) -> Vec<Name> {
+        let mut unknown: Vec<Name> =
+            self.0.tool_names.iter().filter(|name| !has_manifest(name.as_str())).cloned().collect();
+        unknown.sort_unstable();
+        unknown
+    }
+
     /// Completes the shape. `tool` looks up each tool's settings by name. O(tools).
     ///
     /// # Errors
     /// The sorted names of the tools for which `tool` returns `None`.
-    pub(crate) fn using(self, tool: impl Fn(&str) -> Option<ToolUse>) -> Result<Shape, Vec<Name>> {
-        let Self(mut shape) = self;
-        let (mut uses, mut unknown) = (Vec::with_capacity(shape.tool_names.len()), Vec::new());
-        for name in &shape.tool_names {
-            match tool(name.as_str()) {
-                Some(known) => uses.push(known),
-                None => unknown.push(name.clone()),
-            }
+    pub(crate) fn using(mut self, tool: impl Fn(&str) -> Option<ToolUse>) -> Result<Shape, Vec<Name>> {
+        let mut uses = Vec::with_capacity(self.0.tool_names.len());
+        for name in &self.0.tool_names {
+            uses.push(tool(name.as_str()).ok_or_else(|| self.tools_without(|name| tool(name).is_some()))?);
         }
-        unknown.sort_unstable();
-        shape.tools = uses;
-        shape.derive_from_tools();
-        if unknown.is_empty() { Ok(shape) } else { Err(unknown) }
+        self.0.tools = uses;
+        self.0.derive_from_tools();
+        Ok(self.0)
     }
 }

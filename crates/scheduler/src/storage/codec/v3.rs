@@ -12,6 +12,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
+use super::buffers::Bytes;
 use super::frozen::{Frozen, frozen};
 use super::v1::entry::AttemptsV1;
 use super::v2::CommandV2;
@@ -30,6 +31,7 @@ macro_rules! commands_after_v2 {
             | Command::Files(_)
             | Command::Flow(_)
             | Command::Resources(_)
+            | Command::SubmitBatch(_)
     };
 }
 pub(super) use commands_after_v2;
@@ -66,6 +68,7 @@ enum CommandV3 {
     Flow(Box<flow::FlowCommandV3>),
     DefineTool(Box<resources::ToolV3>),
     Resources(Box<resources::ResourceCommandV3>),
+    SubmitBatch(Vec<Bytes>),
 }
 
 impl Frozen<Command> for CommandV3 {
@@ -101,6 +104,7 @@ impl Frozen<Command> for CommandV3 {
             Command::Flow(command) => Self::Flow(Frozen::freeze(command)),
             Command::DefineTool(tool) => Self::DefineTool(Frozen::freeze(tool)),
             Command::Resources(command) => Self::Resources(Frozen::freeze(command)),
+            Command::SubmitBatch(graphs) => Self::SubmitBatch(Frozen::freeze(graphs)),
             older => Self::V2(CommandV2::freeze(older)),
         }
     }
@@ -108,6 +112,7 @@ impl Frozen<Command> for CommandV3 {
     fn thaw(self) -> Command {
         match self {
             Self::V2(older) => older.thaw(),
+            Self::SubmitBatch(graphs) => Command::SubmitBatch(graphs.thaw()),
             Self::DefineTool(tool) => Command::DefineTool(tool.thaw()),
             Self::Resources(command) => Command::Resources(command.thaw()),
             Self::Flow(command) => Command::Flow(command.thaw()),

@@ -37,37 +37,11 @@ pub(crate) async fn submit(
     let limits = api.shared.settings.current().limits;
     let options = read_options(&headers, query)?;
     let wait = requested_wait(&headers)?;
-    let has_bundle = options.bundle.is_some();
-    if !api.shared.capacity.can_parse(&body) {
-        let (member, size) = (api.shared.config.id, format_size(body.len() as u64));
-        let detail = format!(
-            "queen {member} has too little memory to parse this document of {size}; split the graph, or add memory"
-        );
-        return Err(Problem::new(Kind::OutOfCapacity, detail));
-    }
-    let known = api.known_tools();
-    let published = api.shared.published_wall();
-    let now = published.unwrap_or_else(|| api.shared.replica.read(antfarm_scheduler::State::wall));
-    let read = {
-        let (body, replica) = (body.clone(), api.shared.replica.clone());
-        move || read(&body, &options, &limits, &known, now, &|graph| was_removed(&replica, graph))
-    };
-    let is_small = body.len() <= MAX_INLINE_BYTES && !document::may_expand(&body);
-    let read = if is_small { read() } else { api.run_with_parse_permit(read).await? };
-    let ParsedGraph { id, bytes, demand, mut warnings, run_node, producer, requests, approvers } =
-        read.map_err(Problem::invalid)?;
-    if has_bundle || producer.is_some() {
-        api.require_files_level().await?;
-    }
-    if let Some(producer) = &producer {
-        api.require_store_unless_submitted(producer, &id, &bytes).await?;
-        warnings.extend(api.store_warning(producer));
-    }
-    warnings.extend(run_node.and_then(|node| api.shell_warning(&node)));
 
-    warnings.extend(api.approver_warnings(&approvers));
-    warnings.extend(api.shared.replica.read(|state| requests.warnings(state)));
-    drop(body);
+    let read = move |body: &[u8], reader: &Reader<'_>| reader.read(body, &options).map_err(Problem::invalid);
+    let graph = api.with_reader(body, read).await?;
+    let warnings = api.check_graph(&graph).await?.into_iter().map(warning_view).collect();
+    let ParsedGraph { id, bytes, demand, .. } = graph;
     let commit = api.commit_graph(&id, bytes, demand, part_bytes(&limits));
     let new = if planted(Bug::AckBeforeCommit) {
         let Ok(new) = tokio::time::timeout(Duration::from_millis(100), commit).await else {
@@ -82,11 +56,14 @@ pub(crate) async fn submit(
     {
         api.wait_for_end(graph, wait).await;
     }
-    let warning = |Fault { path, message, .. }| WarningView { path, message };
-    let warnings = warnings.into_iter().map(warning).collect();
+
     let view = api.submitted_view(&id, warnings).await?;
     let status = if new { StatusCode::CREATED } else { StatusCode::OK };
     Ok((status, [(header::LOCATION, format!("{}/v1/graphs/{id}", prefix::of(&headers)))], view).into_response())
+}
+
+pub(super) fn warning_view(Fault { path, message, .. }: Fault) -> WarningView {
+    WarningView { path, message }
 }
 
 /// Reads the `Antfarm-Wait` header.
@@ -131,6 +108,45 @@ fn uncommitted(id: &str) -> Response {
 }
 
 impl Api {
+    /// Runs `read` on a request's body, on a blocking thread if that can take long.
+    pub(super) async fn with_reader<T: Send + 'static>(
+        &self,
+        body: Bytes,
+        read: impl FnOnce(&[u8], &Reader<'_>) -> Result<T, Problem> + Send + 'static,
+    ) -> Result<T, Problem> {
+        if !self.shared.capacity.can_parse(&body) {
+            let (member, size) = (self.shared.config.id, format_size(body.len() as u64));
+            let detail = format!(
+                "queen {member} has too little memory to parse this document of {size}; split the graph, or add memory"
+            );
+            return Err(Problem::new(Kind::OutOfCapacity, detail));
+        }
+        let (limits, known) = (self.shared.settings.current().limits, self.known_tools());
+        let replica = self.shared.replica.clone();
+        let now = self.shared.published_wall().unwrap_or_else(|| replica.read(antfarm_scheduler::State::wall));
+        let is_small = body.len() <= MAX_INLINE_BYTES && !document::may_expand(&body);
+        let read = move || {
+            read(&body, &Reader { limits, known: &known, now, was_removed: &|graph| was_removed(&replica, graph) })
+        };
+        if is_small { read() } else { self.run_with_parse_permit(read).await? }
+    }
+
+    /// Checks that the cluster supports the graph's files, and returns all warnings about the graph.
+    pub(super) async fn check_graph(&self, graph: &ParsedGraph) -> Result<Vec<Fault>, Problem> {
+        let mut warnings = graph.warnings.clone();
+        if graph.has_bundle || graph.producer.is_some() {
+            self.require_files_level().await?;
+        }
+        if let Some(producer) = &graph.producer {
+            self.require_store_unless_submitted(producer, &graph.id, &graph.bytes).await?;
+            warnings.extend(self.store_warning(producer));
+        }
+        warnings.extend(graph.run_node.as_ref().and_then(|node| self.shell_warning(node)));
+        warnings.extend(self.approver_warnings(&graph.approvers));
+        warnings.extend(self.shared.replica.read(|state| graph.requests.warnings(state)));
+        Ok(warnings)
+    }
+
     pub(crate) fn known_tools(&self) -> Vec<String> {
         self.shared.replica.read(|state| state.manifests().map(|tool| tool.name.to_string()).collect())
     }
@@ -172,58 +188,68 @@ impl Api {
 
 /// A validated graph, ready to propose.
 pub(crate) struct ParsedGraph {
-    id: String,
+    pub(super) id: String,
     /// The encoded graph, as stored in the log.
-    bytes: Vec<u8>,
-    demand: Demand,
+    pub(super) bytes: Vec<u8>,
+    pub(super) demand: Demand,
+    pub(super) instances: u64,
+    has_bundle: bool,
     /// Problems that do not prevent the submission.
     warnings: Vec<Fault>,
     /// The first node with a shell command (`run`).
     run_node: Option<Name>,
     /// The first node with `outputs`.
     producer: Option<Name>,
-
     requests: Requests,
     approvers: Approvers,
 }
 
-/// Parses and validates a graph. On failure, returns all errors, including unknown tools.
-pub(crate) fn read(
-    body: &[u8],
-    options: &ReadOptions,
-    limits: &Limits,
-    known: &[String],
-    now: WallTime,
-    was_removed: &dyn Fn(&GraphDefinition) -> bool,
-) -> Result<ParsedGraph, Vec<Fault>> {
-    let parsed = document::read_graph_with_warnings(body, limits, options);
-    let tree = || if options.format == Format::Ndjson { None } else { document::expand(body, limits, options).ok() };
-    match parsed {
-        Ok((graph, about_text)) if uses_only(&graph, known) || was_removed(&graph) => {
-            let bytes = GraphSource::encode_graph(&graph);
-            let demand = Demand::of_graph(&graph, bytes.len());
-            let run_node = graph.nodes.iter().find(|node| node.runs_shell());
-            let run_node = run_node.map(|node| node.id.clone());
-            Ok(ParsedGraph {
-                id: graph.id.to_string(),
-                bytes,
-                demand,
-                warnings: [about_text, graph.warnings(now)].concat(),
-                run_node,
-                producer: first_producer(&graph),
+/// What validating a graph needs to know about the cluster.
+#[derive(Clone, Copy)]
+pub(crate) struct Reader<'a> {
+    pub(crate) limits: Limits,
+    /// The sorted names of the tools with a manifest.
+    pub(crate) known: &'a [String],
+    pub(crate) now: WallTime,
+    pub(crate) was_removed: &'a dyn Fn(&GraphDefinition) -> bool,
+}
 
-                requests: Requests::of(&graph),
-                approvers: Approvers::of(&graph),
-            })
-        }
-        Ok((graph, _)) => {
-            let located = tree().map(|tree| unknown_tools_in_tree(&tree, known)).filter(|errors| !errors.is_empty());
-            Err(located.unwrap_or_else(|| unknown_tools_in_graph(&graph, known)))
-        }
-        Err(mut errors) => {
-            errors.extend(tree().map(|tree| unknown_tools_in_tree(&tree, known)).unwrap_or_default());
-            errors.sort_by_key(|error| (error.position.is_none(), error.position));
-            Err(errors)
+impl Reader<'_> {
+    /// Parses and validates a graph. On failure, returns all errors, including unknown tools.
+    pub(crate) fn read(&self, body: &[u8], options: &ReadOptions) -> Result<ParsedGraph, Vec<Fault>> {
+        let Self { ref limits, known, now, was_removed } = *self;
+        let parsed = document::read_graph_with_warnings(body, limits, options);
+        let tree =
+            || if options.format == Format::Ndjson { None } else { document::expand(body, limits, options).ok() };
+        match parsed {
+            Ok((graph, about_text)) if uses_only(&graph, known) || was_removed(&graph) => {
+                let bytes = GraphSource::encode_graph(&graph);
+                let demand = Demand::of_graph(&graph, bytes.len());
+                let run_node = graph.nodes.iter().find(|node| node.runs_shell());
+                let run_node = run_node.map(|node| node.id.clone());
+                Ok(ParsedGraph {
+                    id: graph.id.to_string(),
+                    bytes,
+                    demand,
+                    instances: graph.nodes.iter().map(|node| u64::from(node.instances())).sum(),
+                    has_bundle: options.bundle.is_some(),
+                    warnings: [about_text, graph.warnings(now)].concat(),
+                    run_node,
+                    producer: first_producer(&graph),
+                    requests: Requests::of(&graph),
+                    approvers: Approvers::of(&graph),
+                })
+            }
+            Ok((graph, _)) => {
+                let located =
+                    tree().map(|tree| unknown_tools_in_tree(&tree, known)).filter(|errors| !errors.is_empty());
+                Err(located.unwrap_or_else(|| unknown_tools_in_graph(&graph, known)))
+            }
+            Err(mut errors) => {
+                errors.extend(tree().map(|tree| unknown_tools_in_tree(&tree, known)).unwrap_or_default());
+                errors.sort_by_key(|error| (error.position.is_none(), error.position));
+                Err(errors)
+            }
         }
     }
 }
@@ -267,7 +293,8 @@ mod tests {
     fn validation_errors(body: &str, is_ndjson: bool) -> Vec<String> {
         let known = ["echo".to_owned(), "sleep".to_owned()];
         let options = ReadOptions::new(if is_ndjson { Format::Ndjson } else { Format::Detect });
-        match read(body.as_bytes(), &options, &Limits::default(), &known, WallTime(0), &|_| false) {
+        let reader = Reader { limits: Limits::default(), known: &known, now: WallTime(0), was_removed: &|_| false };
+        match reader.read(body.as_bytes(), &options) {
             Ok(_) => Vec::new(),
             Err(errors) => errors.iter().map(ToString::to_string).collect(),
         }

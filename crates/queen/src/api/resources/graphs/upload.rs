@@ -16,6 +16,7 @@ use tokio::time::timeout;
 
 use crate::api::Api;
 use crate::api::http::problem::{Kind, Problem};
+use crate::capacity::Shortage;
 use crate::capacity::watermarks::Demand;
 
 /// Graphs up to this size are proposed without checking for a duplicate, which `apply` detects anyway.
@@ -87,15 +88,19 @@ impl Api {
                 if self.is_submitted(id, &upload.parts).await? {
                     return Ok(false);
                 }
-                let mut detail = format!("no room for graph {id}: with it, {shortage}; {}", shortage.remedy());
-                if self.shared.store.with_reports(|reports| !reports.archive_errors.is_empty()) {
-                    detail += "; retention is waiting for the archive: see `antfarm cluster status`";
-                }
-                return Err(Problem::new(Kind::OutOfCapacity, detail));
+                return Err(self.no_room(&format!("graph {id}"), shortage));
             }
         };
         let (api, held) = (self.clone(), (reservation, self.upload_permit(&upload).await?, lock));
         self.run_to_completion(async move { api.upload_graph(upload).await }, held).await
+    }
+
+    pub(super) fn no_room(&self, subject: &str, shortage: Shortage) -> Problem {
+        let mut detail = format!("no room for {subject}: with it, {shortage}; {}", shortage.remedy());
+        if self.shared.store.with_reports(|reports| !reports.archive_errors.is_empty()) {
+            detail += "; retention is waiting for the archive: see `antfarm cluster status`";
+        }
+        Problem::new(Kind::OutOfCapacity, detail)
     }
 
     /// Waits for a permit if the upload has several parts.

@@ -40,6 +40,7 @@ frozen! {
         SchedulePut { created: bool, changed: bool },
         Triggered { run: RunV2, new: bool },
         Backfilled { queued: u64, existing: u64 },
+        BatchSubmitted { created: u64 },
     }
 }
 

@@ -1,0 +1,115 @@
+//! Submits several small graphs with one command, so that they share the cost of a request and of a commit.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use antfarm_api::requests::BundleQuery;
+use antfarm_api::views::SubmittedBatch;
+use antfarm_model::document::{Format, MAX_FAULTS, ReadOptions};
+use antfarm_model::{Fault, FeatureLevel};
+use antfarm_scheduler::{Command, GraphSource, Reply};
+use axum::Json;
+use axum::http::StatusCode;
+use bytes::Bytes;
+use serde::Deserialize;
+use serde_json::value::RawValue;
+
+use super::submit::{ParsedGraph, Reader, warning_view};
+use super::upload::part_bytes;
+use crate::api::Api;
+use crate::api::http::extract::{Params, json};
+use crate::api::http::problem::{Kind, Problem};
+use crate::api::resources::bundles::query_digest;
+use crate::capacity::watermarks::Demand;
+
+/// The request's body.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Batch<'a> {
+    #[serde(borrow)]
+    graphs: Vec<&'a RawValue>,
+}
+
+/// Submits all graphs or none. Returns 201 if one of them is new, and 200 otherwise.
+pub(crate) async fn submit(
+    api: Api,
+    Params(query): Params<BundleQuery>,
+    body: Bytes,
+) -> Result<(StatusCode, Json<SubmittedBatch>), Problem> {
+    api.require_level(FeatureLevel::V3, "batches").await?;
+    let mut options = ReadOptions::new(Format::Json);
+    options.bundle = query.bundle.as_deref().map(query_digest).transpose()?;
+    let graphs = api.with_reader(body, move |body, reader| read(body, reader, &options)).await?;
+    let mut view = SubmittedBatch::default();
+    for (index, graph) in graphs.iter().enumerate() {
+        let warnings = api.check_graph(graph).await?.into_iter().take(MAX_FAULTS - view.warnings.len());
+        view.warnings.extend(warnings.map(|warning| warning_view(within(index, warning))));
+    }
+    view.created = api.commit_batch(graphs).await?;
+    Ok((if view.created > 0 { StatusCode::CREATED } else { StatusCode::OK }, Json(view)))
+}
+
+/// Parses and validates the graphs. Stops at the first that is invalid or takes the batch past a limit.
+pub(crate) fn read(body: &[u8], reader: &Reader<'_>, options: &ReadOptions) -> Result<Vec<ParsedGraph>, Problem> {
+    let Batch { graphs: documents } = json(body).map_err(|problem| Problem::new(Kind::Invalid, problem.detail))?;
+    let too_large = |limit: String| Problem::new(Kind::TooLarge, format!("a batch may have at most {limit}: split it"));
+    if documents.len() > SubmittedBatch::MAX_GRAPHS {
+        return Err(too_large(format!("{} graphs", SubmittedBatch::MAX_GRAPHS)));
+    }
+    let (max_bytes, max_instances) = (part_bytes(&reader.limits), reader.limits.instances());
+    let (mut graphs, mut ids, mut bytes, mut instances) = (Vec::with_capacity(documents.len()), BTreeSet::new(), 0, 0);
+    for (index, document) in documents.into_iter().enumerate() {
+        let invalid = |errors: Vec<Fault>| Problem::invalid(errors.into_iter().map(|it| within(index, it)).collect());
+        let graph = reader.read(document.get().as_bytes(), options).map_err(invalid)?;
+        if let Some(id) = ids.replace(graph.id.clone()) {
+            let message = format!("an earlier graph of this batch also has the id {id}");
+            return Err(invalid(vec![Fault { path: "id".to_owned(), position: None, message }]));
+        }
+        bytes += size_of::<u64>() + graph.bytes.len(); // the log stores each graph with its length
+        instances += graph.instances;
+        if bytes > max_bytes {
+            return Err(too_large(format!("{max_bytes} bytes once compiled, and graphs[{index}] exceeds that")));
+        }
+        if instances > max_instances {
+            return Err(too_large(format!("{max_instances} instances, and graphs[{index}] exceeds that")));
+        }
+        graphs.push(graph);
+    }
+    Ok(graphs)
+}
+
+/// Gives a graph's error or warning its path in the batch. Its position, which is relative to the graph, is dropped.
+fn within(index: usize, Fault { path, message, .. }: Fault) -> Fault {
+    let separator = if path.is_empty() { "" } else { "." };
+    Fault { path: format!("graphs[{index}]{separator}{path}"), position: None, message }
+}
+
+impl Api {
+    /// Commits the graphs, and returns how many are new.
+    async fn commit_batch(&self, graphs: Vec<ParsedGraph>) -> Result<usize, Problem> {
+        if let Some(Reply::BatchSubmitted { created }) = self.earlier_reply() {
+            return Ok(created);
+        }
+        let demand = graphs.iter().map(|graph| graph.demand).fold(Demand::default(), Demand::plus);
+        let _reservation = match self.shared.capacity.admit(demand).await {
+            Ok(reservation) => reservation,
+            Err(_) if self.are_submitted(&graphs).await? => return Ok(0),
+            Err(shortage) => return Err(self.no_room("this batch", shortage)),
+        };
+        let command = Command::SubmitBatch(graphs.into_iter().map(|graph| graph.bytes.into()).collect());
+        let Reply::BatchSubmitted { created } = self.propose(command).await? else {
+            return Err(Problem::outcome_unknown());
+        };
+        Ok(created)
+    }
+
+    /// Whether a linearizable read finds an identical graph, or its tombstone, for each of them.
+    async fn are_submitted(&self, graphs: &[ParsedGraph]) -> Result<bool, Problem> {
+        let replica = &self.shared.replica;
+        replica.read_index().await.map_err(|_| Problem::no_leader())?;
+        Ok(graphs.iter().all(|ParsedGraph { id, bytes, .. }| {
+            let stored = replica.read(|state| state.submitted_digest(id));
+            stored.is_some() && stored == GraphSource::digest(&[Arc::from(bytes.as_slice())])
+        }))
+    }
+}

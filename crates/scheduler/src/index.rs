@@ -115,7 +115,7 @@ impl Index {
         index.count_lingering(core);
         index.count_usage(core, core.limited_tools());
         index.sync_fair_order(core);
-        index.refresh_limits(core, core.limited_tools().collect(), core.graphs.keys().copied().collect());
+        index.refresh_limits(core, core.limited_tools().collect(), core.graphs.keys().collect());
         for (upload, parts) in &core.uploads {
             index.timers.at_elapsed(parts.dropped_at, Timer::Upload(*upload));
         }

@@ -155,12 +155,12 @@ impl State {
 
     /// All graphs numbered `graph` or higher, in submission order.
     pub fn graphs_from(&self, graph: GraphNo) -> impl DoubleEndedIterator<Item = &GraphRecord> {
-        self.core.graphs.range(graph..).map(|(_, graph)| graph.as_ref())
+        self.core.graphs.values_from(graph).map(Arc::as_ref)
     }
 
     /// All graphs numbered below `graph`, in submission order.
     pub fn graphs_before(&self, graph: GraphNo) -> impl DoubleEndedIterator<Item = &GraphRecord> {
-        self.core.graphs.range(..graph).map(|(_, graph)| graph.as_ref())
+        self.core.graphs.values_before(graph).map(Arc::as_ref)
     }
 
     /// An instance with its graph.

@@ -41,7 +41,7 @@ use antfarm_model::{Elapsed, FeatureLevel, ForagerNo, GraphNo, LogIndex, MemberI
 use antfarm_planted::{Bug, planted};
 use serde::{Deserialize, Serialize};
 
-use crate::collections::SharedMap;
+use crate::collections::{SharedMap, GraphMap};
 use crate::levels::Rule;
 pub(crate) use access::Access;
 pub use access::{Stamp, Token};
@@ -143,7 +143,7 @@ pub(crate) struct Core {
     pub(crate) next_forager: ForagerNo,
     pub(crate) tools: BTreeMap<ToolNo, ToolRecord>,
     pub(crate) foragers: BTreeMap<ForagerNo, Arc<ForagerRecord>>,
-    pub(crate) graphs: BTreeMap<GraphNo, Arc<GraphRecord>>,
+    pub(crate) graphs: GraphMap<Arc<GraphRecord>>,
     pub(crate) backlog: Backlog,
     pub(crate) uploads: BTreeMap<u64, Upload>,
     pub(crate) tombstones: SharedMap<Name, Tombstone>,

@@ -16,7 +16,7 @@ use crate::collections::{COUNTERS, allocated, of_entries, of_map, of_set, of_sha
 
 /// Memory use of the stored state in bytes. O(chunks + tombstones), plus the chunks changed since the last call.
 pub(crate) fn of_core(core: &Core) -> usize {
-    let graphs: usize = core.graphs.values().map(|graph| graph.bytes()).sum();
+    let graphs = core.graphs.bytes(|graph| graph.bytes());
     let foragers: usize = core.foragers.values().map(|forager| of_forager(forager)).sum();
     let parts = core.uploads.values().flat_map(|upload| upload.parts.values());
     let uploads: usize = parts.map(|part| allocated(COUNTERS + part.len())).sum();
@@ -29,7 +29,7 @@ pub(crate) fn of_core(core: &Core) -> usize {
         + core.requests.bytes()
         + core.files.bytes()
         + core.tombstones.bytes()
-        + of_map(&core.graphs)
+        
         + of_map(&core.foragers)
         + limiters.map(|limiter| size_of_val(limiter) + size_of_val(&*limiter.starts)).sum::<usize>()
         + of_map(&core.tools);

@@ -340,7 +340,7 @@ fn take(core: &mut Core, partial: &mut Option<(GraphHead, GraphBody)>, record: R
 fn is_coherent(core: &Core) -> bool {
     let known = |tool: &ToolNo| core.tools.contains_key(tool);
     let foragers = core.foragers.values().all(|forager| forager.tools.iter().all(known));
-    let numbers = core.graphs.keys().all(|graph| *graph < core.next_graph)
+    let numbers = core.graphs.keys().all(|graph| graph < core.next_graph)
         && core.tools.keys().all(|tool| *tool < core.next_tool)
         && core.foragers.keys().all(|forager| *forager < core.next_forager);
     let mut users: BTreeMap<ToolNo, u32> = core.tools.keys().map(|tool| (*tool, 0)).collect();

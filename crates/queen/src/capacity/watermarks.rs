@@ -11,6 +11,9 @@ const BASE_BYTES: u64 = 128 * MIB;
 /// Disk bytes per byte of log. sled rewrites a page several times before it reuses the space.
 const LOG_AMPLIFICATION: u64 = 4;
 
+/// The memory of a graph, besides its nodes.
+const GRAPH_BYTES: u64 = 2_304;
+
 /// The memory of a node, besides its encoded form.
 const NODE_BYTES: u64 = 64;
 
@@ -45,7 +48,7 @@ impl Demand {
     /// The memory and disk that a graph needs to run to completion, excluding results.
     pub(crate) fn of_graph(graph: &GraphDefinition, encoded_bytes: usize) -> Self {
         let nodes: u64 = graph.nodes.iter().map(|node| NODE_BYTES + INSTANCE_BYTES * u64::from(node.instances())).sum();
-        Self { state_bytes: encoded_bytes as u64 + nodes, log_bytes: encoded_bytes as u64 }
+        Self { state_bytes: GRAPH_BYTES + encoded_bytes as u64 + nodes, log_bytes: encoded_bytes as u64 }
     }
 
     /// The memory and disk that a bundle's archive needs.

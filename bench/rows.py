@@ -104,7 +104,9 @@ def throughput(options: Namespace) -> dict[str, Row]:
             {"leader": Figure(requests)},
         ),
         "chains": row(
-            "Chains of ten, with TLS (nodes per second)", Figure(f"{schedule(options, 'chains', 10_000)} --secure")
+            "Chains of ten, with TLS (nodes per second)",
+            Figure(f"{schedule(options, 'chains', 10_000)} --secure"),
+            {"without edges": Figure(f"{schedule(options, 'listed', 10_000)} --graphs 1 --secure")},
         ),
         "guarded": row(
             "Guarded /bin/true, with TLS (per second)",

@@ -106,8 +106,10 @@ async fn run(harness: &Harness, plan: &Plan, conditions: Conditions) -> anyhow::
     let models_leader = !conditions.crashes && conditions.level >= FeatureLevel::V3;
     routes_of.retain(|subject, _| *subject != Subject::Leader || models_leader);
     routes_of.retain(|subject, _| {
-        !matches!(subject, Subject::Store | Subject::Inherited | Subject::Approved | Subject::Rejected | Subject::Batches)
-            || conditions.level >= FeatureLevel::V3
+        !matches!(
+            subject,
+            Subject::Store | Subject::Inherited | Subject::Approved | Subject::Rejected | Subject::Batches
+        ) || conditions.level >= FeatureLevel::V3
     });
 
     let recorder = Recorder {

@@ -41,7 +41,7 @@ use antfarm_model::{Elapsed, FeatureLevel, ForagerNo, GraphNo, LogIndex, MemberI
 use antfarm_planted::{Bug, planted};
 use serde::{Deserialize, Serialize};
 
-use crate::collections::{SharedMap, GraphMap};
+use crate::collections::{GraphMap, SharedMap};
 use crate::levels::Rule;
 pub(crate) use access::Access;
 pub use access::{Stamp, Token};

@@ -12,6 +12,7 @@ fn bench_schedule_runs_each_instance_once_for_every_graph_shape() {
         ("program", 20, 1),
         ("guarded", 20, 1),
         ("requests", 100, 100),
+        ("batches", 100, 100),
     ] {
         let (number, parts) = (nodes.to_string(), graphs.to_string());
         let options = ["--shape", shape, "--nodes", &number, "--graphs", &parts, "--foragers", "2", "--runs", "1"];
@@ -32,7 +33,7 @@ fn bench_latency_reports_plausible_percentiles_and_rates() {
     let _turn = Turn::exclusive();
     let call = ["bench", "latency", "--json", "--rate", "100", "--seconds", "1", "--trips", "5", "--runs", "1"];
     let report = Command::antfarm(call).run().exits(0).json();
-    for what in ["round_trip", "ready_to_start"] {
+    for what in ["round_trip", "back_to_back", "ready_to_start"] {
         let [p50, p99] = ["p50_ms", "p99_ms"].map(|figure| report[what][figure].as_f64().expect("a number"));
         assert!(0.0 < p50 && p50 <= p99, "{what}: {report}");
     }

@@ -150,10 +150,10 @@ impl<'a> Calls<'a> {
                 json!({"from": day, "to": day})
             }
             O::SubmitGraph => graph(0),
-O::SubmitBatch => {
-let ids = [format!("batch-{number}"), format!("batch-after-{}", seen.count)];
-json!({"graphs": ids.map(|id| json!({"id": id, "nodes": graph(number)["nodes"]}))})
-}
+            O::SubmitBatch => {
+                let ids = [format!("batch-{number}"), format!("batch-after-{}", seen.count)];
+                json!({"graphs": ids.map(|id| json!({"id": id, "nodes": graph(number)["nodes"]}))})
+            }
             O::RetryGraph => json!({"run": change.run()}),
             O::DecideNode => json!({"verdict": "succeed", "fence": self.fence, "result": number}),
             O::ApproveNode | O::RejectNode => json!({"why": number.to_string()}),
@@ -221,7 +221,7 @@ json!({"graphs": ids.map(|id| json!({"id": id, "nodes": graph(number)["nodes"]})
                     .collect()
             }
             Subject::Batches => self.get("/v1/graphs?search=batch").await?["graphs"].take(),
-Subject::Tool => self.get("/v1/tools/subject").await?,
+            Subject::Tool => self.get("/v1/tools/subject").await?,
             Subject::Store => json!(self.adoptions().await?),
             Subject::Inherited => self.get("/v1/store/inherited").await?,
         };
@@ -319,7 +319,7 @@ fn value(subject: Subject, view: &Json) -> anyhow::Result<Value> {
             Value::new(phase, 0, u32::try_from(view.as_array().map_or(0, Vec::len))?)
         }
         Subject::Batches => Value::new(Phase::Active, 0, u32::try_from(view.as_array().map_or(0, Vec::len))?),
-Subject::Tool => Value::new(Phase::Active, number(&view["retries"])?, 0),
+        Subject::Tool => Value::new(Phase::Active, number(&view["retries"])?, 0),
         Subject::Store => Value::new(Phase::Active, 0, number(view)?),
     })
 }

@@ -24,8 +24,8 @@ pub(super) enum Subject {
     /// An approval that callers approve. It takes only one answer, so each route has its own.
     Approved,
     Rejected,
-/// The graphs that batches add, two at a time. The second id is free only if the caller saw all earlier batches.
-Batches,
+    /// The graphs that batches add, two at a time. The second id is free only if the caller saw all earlier batches.
+    Batches,
 }
 
 /// The state of a subject.
@@ -88,7 +88,7 @@ impl Subject {
             O::PruneStore => Self::Inherited,
             O::ApproveNode => Self::Approved,
             O::RejectNode => Self::Rejected,
-O::SubmitBatch => Self::Batches,
+            O::SubmitBatch => Self::Batches,
             _ => return None,
         })
     }
@@ -158,7 +158,7 @@ impl Change {
                 (phase == Paused).then_some(Value::new(Ended, self.number, 0))
             }
             O::AdoptStore => Some(counted),
-O::SubmitBatch => (count == self.seen.count).then_some(Value::new(Active, 0, count + 2)),
+            O::SubmitBatch => (count == self.seen.count).then_some(Value::new(Active, 0, count + 2)),
             O::RevokeForager | O::PruneStore => Some(value.with(Ended)),
             O::CreateToken => (phase != Active).then_some(counted.with(Active)),
             O::RevokeToken => (phase != Absent).then_some(value.with(Ended)),

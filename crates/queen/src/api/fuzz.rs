@@ -81,11 +81,14 @@ fn arbitrary_graph_bodies_decode_without_panic_in_bounded_memory() {
 fn arbitrary_batches_decode_without_panic_in_bounded_memory() {
     let (known, options) = (["echo".to_owned()], document::ReadOptions::new(document::Format::Json));
     let read = |bytes: &[u8]| {
-        let reader = submit::Reader { limits: Limits::default(), known: &known, now: WallTime(0), was_removed: &|_| false };
+        let reader =
+            submit::Reader { limits: Limits::default(), known: &known, now: WallTime(0), was_removed: &|_| false };
         batch::read(bytes, &reader, &options).map(drop).ok()
     };
     Target::new(FOLDER, "arbitrary_batches_decode_without_panic_in_bounded_memory")
-        .sample(r#"{"graphs": [{"id": "g", "nodes": {"a": {"tool": "echo"}}}, {"id": "h", "nodes": {"a": {"run": "x"}}}]}"#)
+        .sample(
+            r#"{"graphs": [{"id": "g", "nodes": {"a": {"tool": "echo"}}}, {"id": "h", "nodes": {"a": {"run": "x"}}}]}"#,
+        )
         .tokens(TOKENS)
         .takes(DOCUMENT_FACTOR)
         .beside(DOCUMENT_BYTES)

@@ -45,8 +45,9 @@ fn only_health_checks_and_the_dashboard_are_public_and_the_read_role_allows_only
     assert_eq!(with(Access::Public).map(Operation::path).collect::<Vec<_>>(), ["/", "/healthz", "/readyz"]);
     assert_eq!(with(Access::Forager).collect::<Vec<_>>(), [Operation::ForagerSession, Operation::ForagerTunnel]);
     assert!(with(Access::Token(TokenRole::Read)).all(|operation| operation.method() == Method::GET));
-    let is_about_work =
-        |path: &str| ["/v1/graphs", "/v1/batches", "/v1/schedules", "/v1/bundles"].iter().any(|it| path.starts_with(it));
+    let is_about_work = |path: &str| {
+        ["/v1/graphs", "/v1/batches", "/v1/schedules", "/v1/bundles"].iter().any(|it| path.starts_with(it))
+    };
     assert!(with(Access::Token(TokenRole::Submit)).all(|operation| is_about_work(operation.path())));
 }
 

@@ -29,7 +29,6 @@ pub(crate) fn of_core(core: &Core) -> usize {
         + core.requests.bytes()
         + core.files.bytes()
         + core.tombstones.bytes()
-        
         + of_map(&core.foragers)
         + limiters.map(|limiter| size_of_val(limiter) + size_of_val(&*limiter.starts)).sum::<usize>()
         + of_map(&core.tools);

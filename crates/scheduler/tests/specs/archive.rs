@@ -5,7 +5,7 @@ use antfarm_scheduler::{
     AccessCommand, ArchiveCommand, Command, LoadError, Refusal, Reply, Retry, Snapshot, State, TokenChange,
 };
 
-use crate::cluster::{Cluster, name, submission, batch_of};
+use crate::cluster::{Cluster, batch_of, name, submission};
 
 const GRAPHS: [GraphNo; 2] = [GraphNo(1), GraphNo(2)];
 

@@ -32,7 +32,7 @@ impl ResourceRecord {
         let tools = (core.tools.iter().filter(|(_, it)| it.resources.is_some() || it.usage.attempts > 0))
             .map(|(&tool, it)| Self::Tool { tool, resources: it.resources.clone(), usage: it.usage });
         let graphs = core.graphs.values().flat_map(|record| {
-let graph = record.no;
+            let graph = record.no;
             (record.shape.tools().iter())
                 .filter_map(move |it| Some(Self::GraphTool { graph, tool: it.tool, resources: it.resources.clone()? }))
         });

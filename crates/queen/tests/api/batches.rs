@@ -54,6 +54,7 @@ async fn a_refused_batch_names_the_cause_and_adds_no_graph() {
     let cluster = Cluster::of(1, &limits).await;
     submit(&cluster, &[echo("taken")]).await.expect("valid");
     let one = |node: Value| vec![graph("bad", &node)];
+    let large = |id| graph(id, &json!({"tool": "echo", "args": "x".repeat(16 << 10)}));
     for (rest, kind, cause) in [
         (vec![graph("taken", &json!({"tool": "echo", "args": 1}))], Conflict, "taken"),
         (vec![echo("good")], Invalid, "graphs[1].id: an earlier graph"),
@@ -61,7 +62,7 @@ async fn a_refused_batch_names_the_cause_and_adds_no_graph() {
         (vec!["{".to_owned()], Invalid, "invalid body"),
         (one(json!({"tool": "ecko"})), Invalid, "graphs[1].nodes.a.tool: "),
         (one(json!({"tool": "echo", "outputs": ["f"]})), NoStore, "outputs"),
-        (one(json!({"tool": "echo", "args": "x".repeat(32 << 10)})), TooLarge, "32768 bytes"),
+        (vec![large("l"), large("m")], TooLarge, "32768 bytes"),
         (one(json!({"tool": "echo", "array": {"count": 1_000}})), TooLarge, "1000 instances"),
         (echoes("g", SubmittedBatch::MAX_GRAPHS), TooLarge, "1000 graphs"),
     ] {

@@ -813,6 +813,11 @@ class ScheduleReport(ScheduleDetails):
     bundle: NotRequired[str | None]
 
 
+class SubmittedBatch(TypedDict):
+    created: int
+    warnings: NotRequired[list[WarningView]]
+
+
 class RetryBackoff(TypedDict):
     factor_percent: NotRequired[int]
     initial: NotRequired[str]

@@ -3,13 +3,14 @@
 use antfarm_model::{CostClass, ForagerNo};
 
 use super::liveness::Liveness;
+use crate::index::Size;
 use crate::machine::State;
 use crate::state::{AttemptId, CLASSES, Forager};
 
 /// The prefetched attempts without a reported start that another forager could start now. Their foragers should return
 /// them, except attempts that have started in the meantime.
 ///
-/// O(foragers), plus the open attempts of foragers that have more attempts than slots.
+/// O(foragers). If some have more attempts than slots, add those attempts, and the open pools for each idle forager.
 pub fn recalls(state: &State, liveness: &Liveness) -> Vec<(ForagerNo, AttemptId)> {
     let has_prefetched = |forager: &&Forager| {
         // Skip foragers with automatic prefetch, which return attempts by themselves when they cannot start them soon.
@@ -21,10 +22,11 @@ pub fn recalls(state: &State, liveness: &Liveness) -> Vec<(ForagerNo, AttemptId)
     if holders.is_empty() {
         return recalled;
     }
-    for class in CostClass::ALL.into_iter().filter(|class| state.index.ready.pools(*class).open().is_empty()) {
+    for class in CostClass::ALL {
         let available = state.foragers().filter(|forager| liveness.accepts_work(forager));
         let free_slots = available.map(|forager| (forager, forager.free(class, &[0; CLASSES])));
-        let mut idle: Vec<(&Forager, u32)> = free_slots.filter(|(_, free)| *free > 0).collect();
+        let mut idle: Vec<(&Forager, u32)> =
+            free_slots.filter(|(forager, free)| *free > 0 && !has_ready_work(state, forager, class)).collect();
         for holder in &holders {
             if idle.is_empty() {
                 break;
@@ -33,6 +35,21 @@ pub fn recalls(state: &State, liveness: &Liveness) -> Vec<(ForagerNo, AttemptId)
         }
     }
     recalled
+}
+
+/// Whether a ready instance may get the forager's next free slot.
+fn has_ready_work(state: &State, forager: &Forager, class: CostClass) -> bool {
+    let pools = state.index.ready.pools(class);
+    let capacity = state.core.foragers.get(&forager.no).and_then(|record| record.capacity.as_ref());
+    let spare = capacity.map(|capacity| capacity.resources.minus(&state.allocated(forager.no)));
+    pools.open().iter().any(|(first, id)| {
+        forager.may_use(id.tool)
+            && id.foragers.as_ref().is_none_or(|matching| matching.contains(forager.no))
+            && id.size.as_ref().is_none_or(|of| {
+                let fits = |size: &Size| spare.as_ref().is_some_and(|spare| of.may_fit(size, spare));
+                pools.pool(id).first_fitting(*first, &fits).is_some()
+            })
+    })
 }
 
 fn recall_from(

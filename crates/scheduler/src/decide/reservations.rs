@@ -22,7 +22,7 @@ use crate::state::{Forager, ForagerRecord, ForagerState, InstanceId, Reservation
 const MAX_BYTES: usize = 32 << 10;
 
 /// The command that brings the reservations up to date, if they are not. While requests wait, this costs O(foragers)
-/// for each reservation and each subqueue with requests, plus O(open attempts).
+/// for each reservation and each pool with requests, plus O(open attempts).
 pub(super) fn update(state: &State, in_flight: &InFlight, now: Now, liveness: &Liveness) -> Option<Command> {
     let has_requests = |class| state.index.ready.pools(class).sized().next().is_some();
     if in_flight.changes_reservations()

@@ -272,13 +272,14 @@ impl ReadyQueues {
         Some(InstanceId { graph: *graph, node: *node, index: start + len - 1 })
     }
 
-    /// The number of instances ahead of `id` in its class, counted up to `bound`.
+    /// The number of instances ahead of `id` in its class, counted up to `bound`. Under the fair order, only one
+    /// graph may be waiting.
     pub(crate) fn count_ahead(&self, shape: &Shape, id: InstanceId, throttle: &Throttle, bound: usize) -> usize {
         let (class, _, deadline) = key_of(shape, id.graph, id.node);
         let head = QueueItem { deadline, instance: id };
         let mut before = 0;
-        let earlier = self.subqueues(CostClass::ALL[class]).take_while(|(front, _)| **front < head);
-        for (_, subqueue) in earlier.take(bound).filter(|(_, subqueue)| !throttle.is_throttled(subqueue)) {
+        let all = self.pools(CostClass::ALL[class]).unthrottled_first();
+        for (_, subqueue) in all.take_while(|(front, it)| *front < head && !throttle.is_throttled(it)).take(bound) {
             before += self
                 .iter_subqueue(CostClass::ALL[class], subqueue)
                 .take_while(|other| *other < head)

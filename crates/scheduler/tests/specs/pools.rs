@@ -3,10 +3,10 @@
 //! The fixture compares each decision with one that visits every subqueue, and each index with a rebuilt one.
 
 use antfarm_model::{
-    CostClass, EffectClass, FeatureLevel, ForagerNo, GraphNo, LogIndex, Order, Placement, Span, ToolLimits,
+    CostClass, EffectClass, FeatureLevel, ForagerNo, GraphNo, LogIndex, Order, Placement, SHELL_TOOL, Span, ToolLimits,
 };
 use antfarm_scheduler::{
-    AttemptOutcome, Budget, Command, Entry, InFlight, LeaseCommand, Position, Registration, decide,
+    AttemptOutcome, Budget, Command, Entry, InFlight, LeaseCommand, Position, Registration, decide, recalls,
 };
 use proptest::prelude::*;
 
@@ -154,7 +154,7 @@ fn allocations_beside(order: Order, node: &str, graphs: u32) -> u64 {
 }
 
 fn allocations_of_decision(Cluster { state, now, liveness, policy, .. }: &Cluster) -> u64 {
-    let budget = Budget { sweep: false, ..Budget::default() };
+    let budget = Budget { sweep: true, ..Budget::default() };
     allocation_counter::measure(|| drop(decide(state, &InFlight::default(), *now, liveness, policy, budget)))
         .count_total
 }
@@ -201,7 +201,8 @@ fn ready_fronts_merges_the_pools_and_lists_throttled_subqueues_last() {
         finish(&mut cluster, 0, 0);
         let nodes = ["work, pin: y", "work", "call, pin: y", "pay, pin: y", "work, pin: x", "work, pin: z"];
         for (at, node) in nodes.iter().enumerate() {
-            cluster.submit(&format!("{{id: g{at}, nodes: {{a: {{tool: {node}}}}}}}")).expect("it is valid");
+            let limit = if at == 0 { "max_parallel: 1, " } else { "" };
+            cluster.submit(&format!("{{id: g{at}, {limit}nodes: {{a: {{tool: {node}}}}}}}")).expect("it is valid");
         }
         let graphs = cluster.state.ready_fronts(CostClass::Cpu).filter_map(|id| cluster.state.graph(id.graph));
         let ids: Vec<_> = graphs.map(|graph| graph.shape().graph().id.as_str()).collect();
@@ -231,5 +232,35 @@ fn a_decision_does_not_merge_the_restored_graphs_that_wait_for_old_leases() {
             allocations_of_decision(&cluster)
         });
         assert_eq!(few, many, "{order:?}");
+    }
+}
+
+#[test]
+fn prefetching_does_not_merge_the_graphs_that_have_an_approval_beside_their_commands() {
+    let graph = |id| {
+        submission(&format!("{{id: g{id}, max_parallel: 2, nodes: {{a: {{run: x}}, b: {{approval: {{prompt: p}}}}}}}}"))
+    };
+    for order in ORDERS {
+        let [few, many] = [20, 200].map(|graphs| {
+            let mut cluster = cluster(order);
+            register(&mut cluster, "x", &[SHELL_TOOL], 2);
+            cluster.apply((0..graphs).map(graph).collect());
+            allocations_of_decision(&cluster)
+        });
+        assert_eq!(few, many, "{order:?}");
+    }
+}
+
+#[test]
+fn only_ready_work_that_an_idle_forager_can_take_prevents_a_recall() {
+    for (need, recalled) in [("pin: x", 1), ("resources: {gpus: 1}", 1), ("pin: y", 0), ("resources: {cpus: 2}", 0)] {
+        let mut cluster = cluster(Order::Deadline);
+        cluster.worker("x", 1, 1);
+        cluster.array("g", "work", 2, "");
+        cluster.work();
+        let idle = cluster.worker("y", 1, 0);
+        cluster.offer(idle, CAPACITIES[0]);
+        cluster.submit(&format!("{{id: h, nodes: {{a: {{tool: work, {need}}}}}}}")).expect("it is valid");
+        assert_eq!(recalls(&cluster.state, &cluster.liveness).len(), recalled, "{need}");
     }
 }

@@ -4,14 +4,13 @@
 //! claimed. It can reserve only one forager, so the size of the groups limits how much of a cluster drains at once.
 
 use std::cell::RefCell;
-use std::cmp::Reverse;
-use std::collections::BinaryHeap;
+use std::collections::BTreeMap;
 
 use antfarm_model::{CostClass, GraphNo, NodeNo, WallTime};
 
 use super::{Host, Planner, Waiting};
-use crate::index::{PoolId, QueueItem, Rank, Size, SubqueueId, size_of_request};
-use crate::state::Reservation;
+use crate::index::{Priority, Rank, Size, SubqueueId, size_of_request};
+use crate::state::{InstanceId, Reservation};
 
 /// The number of foragers that an instance claims in a cluster of up to [`MAX_GROUPS`] such groups.
 const GROUP: usize = 8;
@@ -20,7 +19,7 @@ const MAX_GROUPS: usize = 32;
 const MAX_EXAMINED: usize = 4 * MAX_GROUPS;
 
 /// A subqueue's instances with their places in line.
-type Line<'a> = Box<dyn Iterator<Item = (Option<Rank>, QueueItem)> + 'a>;
+type Line<'a> = Box<dyn Iterator<Item = Priority> + 'a>;
 
 impl<'a> Planner<'a> {
     /// Adds a reservation for each instance of a class that is next in line and fits nowhere.
@@ -35,16 +34,7 @@ impl<'a> Planner<'a> {
         for waiting in named.filter_map(|one| self.waiting(one.instance)).filter(|it| it.class == class) {
             claim(&waiting);
         }
-        let mut lines: Vec<_> = (self.state.index.ready.pools(class).sized())
-            .flat_map(|pool| self.within_capacity(class, pool))
-            .filter(|(front, subqueue)| !self.waits_for_limit(subqueue, front.instance))
-            .map(|(_, subqueue)| self.line(class, subqueue, &unclaimed).take(MAX_EXAMINED))
-            .collect();
-        let mut heads: BinaryHeap<_> =
-            lines.iter_mut().enumerate().filter_map(|(at, line)| Some(Reverse((line.next()?, at)))).collect();
-        while let Some(Reverse(((_, QueueItem { instance, .. }), at))) =
-            heads.pop().filter(|_| !unclaimed.borrow().is_empty())
-        {
+        for instance in self.in_line(class, &unclaimed) {
             let known = all.iter().find(|one| one.instance == instance);
             if known.is_none_or(|known| known.forager.is_none())
                 && let Some(waiting) = self.waiting(instance)
@@ -54,20 +44,41 @@ impl<'a> Planner<'a> {
             {
                 all.push(Reservation { instance, request: waiting.request, since: self.now.elapsed, forager: None });
             }
-            heads.extend(lines[at].next().map(|next| Reverse((next, at))));
         }
     }
 
-    /// The subqueues of a pool, with their first instances, in which a request may fit on an empty forager.
-    fn within_capacity(&self, class: CostClass, id: &PoolId) -> impl Iterator<Item = (QueueItem, &SubqueueId)> {
-        let pool = self.state.index.ready.pools(class).pool(id);
-        let mut next = pool.first();
+    /// The instances that an unclaimed forager may be able to run, in order. A subqueue joins only when its first
+    /// instance is reached, so those behind the last claim cost nothing.
+    fn in_line<'b>(
+        &'b self,
+        class: CostClass,
+        unclaimed: &'b RefCell<Vec<Host<'a>>>,
+    ) -> impl Iterator<Item = InstanceId> {
+        let pools = self.state.index.ready.pools(class);
+        let mut members: BTreeMap<_, _> =
+            pools.sized().map(|id| pools.pool(id)).filter_map(|pool| Some((pool.first()?, pool))).collect();
+        let mut lines: BTreeMap<Priority, Line<'b>> = BTreeMap::new();
+        let mut advancing: Option<Line<'b>> = None;
         std::iter::from_fn(move || {
-            let (any, _) = pool.member(next?);
-            let found = pool.first_fitting(next?, &|size| self.may_hold(&self.foragers, class, any, size))?;
-            let (member, after) = pool.member(found);
-            next = after;
-            Some((found.front, member))
+            while !unclaimed.borrow().is_empty() {
+                lines.extend(advancing.take().and_then(|mut line| Some((line.next()?, line))));
+                let is_next = |priority: &Priority| lines.keys().next().is_none_or(|head| priority < head);
+                let Some(member) = members.first_entry().filter(|member| is_next(member.key())) else {
+                    let (head, line) = lines.pop_first()?;
+                    advancing = Some(line);
+                    return Some(head.front.instance);
+                };
+                let (from, pool) = member.remove_entry();
+                let (any, _) = pool.member(from);
+                let fits = |size: &Size| self.may_hold(&unclaimed.borrow(), class, any, size);
+                let Some(found) = pool.first_fitting(from, &fits) else { continue };
+                let (subqueue, after) = pool.member(found);
+                members.extend(after.map(|after| (after, pool)));
+                if !self.waits_for_limit(subqueue, found.front.instance) {
+                    advancing = Some(Box::new(self.line(class, subqueue, unclaimed).take(MAX_EXAMINED)));
+                }
+            }
+            None
         })
     }
 
@@ -104,7 +115,7 @@ impl<'a> Planner<'a> {
                     .take_while(move |item| {
                         self.state.request_of(item.instance).is_some_and(|it| fits(&size_of_request(&it)))
                     })
-                    .map(move |item| (rank, item))
+                    .map(move |front| Priority { rank, front })
             })
         };
         let Some(shares) = &self.state.index.shares else { return Box::new(instances(None)) };

@@ -106,14 +106,15 @@ impl Shape {
         Some(())
     }
 
-    /// Must follow every change to `tools`. O(kinds) if the graph uses the shell tool.
+    /// Must follow every change to `tools`. O(kinds + nodes with options) if the graph uses the shell tool.
     pub(super) fn derive_from_tools(&mut self) {
         let irrevocable = self.tools.iter().filter(|used| used.effects == EffectClass::Irrevocable);
         self.irrevocable_tools = irrevocable.map(|used| used.tool).collect();
         let is_shell = |name: &Name| name.as_str() == SHELL_TOOL;
         let Some(shell) = self.tool_names.iter().position(is_shell).and_then(|at| self.tools.get(at)) else { return };
-        // A node without a tool may be a sub-graph, whose nodes are not known yet.
-        if self.root.kinds.iter().any(|kind| kind.run.effects == Some(EffectClass::Irrevocable) || kind.tool.is_err()) {
+        // The nodes of a sub-graph are not known yet.
+        let has_sub_graph = self.root.options.values().any(|options| options.sub_graph().is_some());
+        if has_sub_graph || self.root.kinds.iter().any(|kind| kind.run.effects == Some(EffectClass::Irrevocable)) {
             self.irrevocable_tools.insert(shell.tool);
         }
         if self.root.kinds.iter().any(|kind| kind.run.has_classes() || kind.tool.is_err()) {

@@ -60,23 +60,14 @@ impl Shared {
         path: &str,
         time_limit: Duration,
     ) -> Option<T> {
-        let response = self.fetch(address, path, time_limit).await?;
+        let member = *self.replica.members().borrow().iter().find(|(_, member)| member.http == address)?.0;
+        let response = self.read_from(member, (Method::GET, path), time_limit).await?;
         let body = timeout(time_limit, Limited::new(response.into_body(), MAX_RESPONSE_BYTES).collect()).await.ok()?;
         serde_json::from_slice(&body.ok()?.to_bytes()).ok()
     }
 
-    /// Sends a GET request to another member. `time_limit` is extended by the measured network latency.
-    pub(crate) async fn fetch(
-        &self,
-        address: &str,
-        path: &str,
-        time_limit: Duration,
-    ) -> Option<hyper::Response<hyper::body::Incoming>> {
-        let member = *self.replica.members().borrow().iter().find(|(_, member)| member.http == address)?.0;
-        self.read_from(member, (Method::GET, path), time_limit).await
-    }
-
-    /// Sends a request without effects to another member, on a new connection if an idle one fails.
+    /// Sends a request without effects to another member, on a new connection if an idle one fails. `time_limit` is
+    /// extended by the measured network latency.
     pub(crate) async fn read_from(
         &self,
         member: MemberId,

@@ -238,10 +238,14 @@ impl Failover {
 
     async fn campaign(&self, view: &View, reporters: usize) {
         let former = view.vote.leader_id.voted_for;
+        let (latency, silence) = (self.context.timing.latency(), self.context.timing.silence_timeouts());
         tracing::info!(
             term = view.vote.leader_id.term,
             former,
             reports = reporters,
+            round_trip_ms = latency.round_trip.as_millis(),
+            sync_ms = latency.sync.as_millis(),
+            silence_limit_ms = (silence.ping_after + silence.reply_within).as_millis(),
             "campaigning: a quorum reports that the leader is {}",
             if self.silence.is_some() { "not responding" } else { "down" }
         );

@@ -48,6 +48,8 @@ def test_the_graphs_of_a_batch_share_its_files(client, name):
         assert client.submit_batch(iter(graphs), files={"a": b"1", "b": b"2"})["created"] == created
     assert [client.wait(graph["id"])["state"] for graph in graphs] == ["succeeded"] * 2
     assert [client.result(graph["id"], "a") for graph in graphs] == [1, 2]
+    with pytest.raises(TypeError, match="a list of graph documents"):
+        client.submit_batch(graphs[0])
 
 
 def test_an_invalid_graph_lists_its_errors(client, name):

@@ -61,7 +61,7 @@ async fn a_refused_batch_names_the_cause_and_adds_no_graph() {
         (vec!["7".to_owned()], Invalid, "graphs[1]: "),
         (vec!["{".to_owned()], Invalid, "invalid body"),
         (one(json!({"tool": "ecko"})), Invalid, "graphs[1].nodes.a.tool: "),
-        (one(json!({"tool": "echo", "outputs": ["f"]})), NoStore, "outputs"),
+        (one(json!({"tool": "echo", "outputs": ["f"]})), NoStore, "graphs[1]: the node a has outputs"),
         (vec![large("l"), large("m")], TooLarge, "32768 bytes"),
         (one(json!({"tool": "echo", "array": {"count": 1_000}})), TooLarge, "1000 instances"),
         (echoes("g", SubmittedBatch::MAX_GRAPHS), TooLarge, "1000 graphs"),
@@ -82,17 +82,18 @@ async fn a_batch_that_is_repeated_after_a_failover_gets_its_first_answer() {
     cluster.stop(leader).await;
     assert_eq!(ids(&cluster).await, ["g0", "g1"]);
     assert_eq!(send(&cluster, follower, request("first"), &body).await.status(), 201);
-    assert_eq!(send(&cluster, follower, request("second"), &body).await.status(), 200);
+    assert_eq!(send(&cluster, follower, request("second"), &format!("\u{feff}{body}")).await.status(), 200);
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_batch_needs_room_for_all_its_graphs_unless_it_is_a_duplicate() {
+async fn a_batch_needs_room_only_for_its_new_graphs() {
     let cluster = Cluster::of(1, &[("limits.state_bytes", "1MiB")]).await;
     let problem = submit(&cluster, &echoes("g", 1_000)).await.expect_err("even a small graph takes kilobytes");
     assert_eq!(problem.problem_type(), ProblemType::OutOfCapacity);
     assert_eq!(submit(&cluster, &echoes("g", 250)).await.expect("it fits").created, 250);
     submit(&cluster, &echoes("h", 250)).await.expect_err("no room is left");
     assert_eq!(submit(&cluster, &echoes("g", 250)).await.expect("it needs no room").created, 0);
+    assert_eq!(submit(&cluster, &echoes("g", 251)).await.expect("one more fits").created, 1);
 }
 
 #[tokio::test(start_paused = true)]

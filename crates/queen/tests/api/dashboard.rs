@@ -82,7 +82,7 @@ async fn the_overview_marks_stopped_members_unreachable_and_shows_no_leader_afte
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_overview_shows_the_adapted_silence_limit() {
+async fn the_overview_and_the_diagnostics_show_adaptive_timeouts() {
     let mut cluster = Cluster::of(3, &[]).await;
     let follower = cluster.followers().await[0];
     cluster.options(follower).adaptive_timeouts = true;
@@ -90,6 +90,10 @@ async fn the_overview_shows_the_adapted_silence_limit() {
     sleep(PEER_POLL_WAIT).await;
     let OverviewDetails { silence_limit_ms, .. } = get(&cluster, follower, "/v1/cluster/overview").await;
     assert!(matches!(silence_limit_ms, Some(139..250)), "{silence_limit_ms:?}");
+    for queen in 1..=3 {
+        let configuration = cluster.client_of(&[queen]).diagnostics().await.expect("served").configuration;
+        assert_eq!(configuration.contains("\nelection_timeout_min ="), queen != follower, "{configuration}");
+    }
 }
 
 #[tokio::test(start_paused = true)]

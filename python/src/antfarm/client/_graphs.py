@@ -31,7 +31,10 @@ class Graphs(Bundles):
         self, documents: Iterable[Mapping[str, Any]], *, files: Files | None = None
     ) -> views.SubmittedBatch:
         """Submits up to 1,000 small graphs in one request: all of them, or none if one is refused."""
-        request = route("POST /v1/batches", body={"graphs": [dict(document) for document in documents]})
+        graphs = list(documents)
+        if not all(isinstance(graph, Mapping) for graph in graphs):
+            raise TypeError("a batch is a list of graph documents, each a mapping with `id` and `nodes`")
+        request = route("POST /v1/batches", body={"graphs": [dict(graph) for graph in graphs]})
         return cast(views.SubmittedBatch, self._send_with_files(request, files, is_safe=True).json())
 
     def graph(self, graph: str) -> views.GraphReport:

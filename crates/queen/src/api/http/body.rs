@@ -51,7 +51,7 @@ impl Api {
     ) -> Result<BufferedBody, Problem> {
         let (limit, too_large): (u64, fn(u64) -> Problem) = match limit {
             BodyLimit::Bytes(bytes) => (bytes, too_large),
-            BodyLimit::Graph => (self.shared.settings.current().limits.graph_bytes, too_large),
+            BodyLimit::Graph => (self.shared.settings.current().limits.graph_bytes, graph_too_large),
             BodyLimit::Bundle => (self.shared.options.bundle_limit(), bundles::too_large),
         };
         let stated = headers.get(header::CONTENT_LENGTH).and_then(|length| length.to_str().ok()?.parse::<u64>().ok());
@@ -103,8 +103,9 @@ impl Api {
 }
 
 fn too_large(limit: u64) -> Problem {
-    Problem::new(
-        Kind::TooLarge,
-        format!("the body must be at most {limit} bytes: split it, or raise the queens' limit"),
-    )
+    Problem::new(Kind::TooLarge, format!("the body must be at most {limit} bytes: split it"))
+}
+
+fn graph_too_large(limit: u64) -> Problem {
+    Problem::new(Kind::TooLarge, too_large(limit).detail + ", or raise limits.graph_bytes on the queens")
 }

@@ -94,8 +94,9 @@ pub(crate) fn state_filter<T: Copy + Display>(page: &Page, states: &[T]) -> Resu
     }
 }
 
-/// Parses a JSON object. An empty body is treated as `{}`.
+/// Parses a JSON object, after any byte order mark. An empty body is treated as `{}`.
 pub(crate) fn json<'a, T: Deserialize<'a>>(body: &'a [u8]) -> Result<T, Problem> {
+    let body = body.strip_prefix("\u{feff}".as_bytes()).unwrap_or(body);
     let body = match body.trim_ascii_start() {
         [] => b"{}",
         [b'{', ..] => body,

@@ -14,7 +14,12 @@ pub(crate) async fn show(api: Api, _: NoQuery) -> Json<Diagnostics> {
     // Every other credential is in a file, of which the configuration has only the path.
     let mut options = QueenOptions::clone(&api.shared.options);
     options.bootstrap_token_sha256 = options.bootstrap_token_sha256.map(|_| "***".to_owned());
-    let configuration = api.shared.config.print_with_options(&options);
+    let config = &api.shared.config;
+    let configuration = if options.adaptive_timeouts {
+        config.print_without_timeouts(&options)
+    } else {
+        config.print_with_options(&options)
+    };
     let buffered = api.shared.events.buffered();
     let events = api.shared.env.blocking(move || {
         let mut counts = [0; 2];

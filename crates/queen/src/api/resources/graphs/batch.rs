@@ -20,6 +20,7 @@ use crate::api::Api;
 use crate::api::http::extract::{Params, json};
 use crate::api::http::problem::{Kind, Problem};
 use crate::api::resources::bundles::query_digest;
+use crate::capacity::Reservation;
 use crate::capacity::watermarks::Demand;
 
 /// The request's body.
@@ -41,17 +42,17 @@ pub(crate) async fn submit(
     options.bundle = query.bundle.as_deref().map(query_digest).transpose()?;
     let graphs = api.with_reader(body, move |body, reader| read(body, reader, &options)).await?;
     let mut view = SubmittedBatch::default();
-    for (index, graph) in graphs.iter().enumerate() {
-        let warnings = api.check_graph(graph).await?.into_iter().take(MAX_FAULTS - view.warnings.len());
-        view.warnings.extend(warnings.map(|warning| warning_view(within(index, warning))));
-    }
+    let warnings = |(index, graph)| api.warnings_about(graph).into_iter().map(move |warning| within(index, warning));
+    view.warnings = graphs.iter().enumerate().flat_map(warnings).take(MAX_FAULTS).map(warning_view).collect();
     view.created = api.commit_batch(graphs).await?;
     Ok((if view.created > 0 { StatusCode::CREATED } else { StatusCode::OK }, Json(view)))
 }
 
 /// Parses and validates the graphs. Stops at the first that is invalid or takes the batch past a limit.
 pub(crate) fn read(body: &[u8], reader: &Reader<'_>, options: &ReadOptions) -> Result<Vec<ParsedGraph>, Problem> {
-    let Batch { graphs: documents } = json(body).map_err(|problem| Problem::new(Kind::Invalid, problem.detail))?;
+    let Batch { graphs: documents } = json(body).map_err(|Problem { detail, .. }| {
+        Problem::new(Kind::Invalid, format!(r#"{detail}; a batch is {{"graphs": [...]}}, in UTF-8"#))
+    })?;
     let too_large = |limit: String| Problem::new(Kind::TooLarge, format!("a batch may have at most {limit}: split it"));
     if documents.len() > SubmittedBatch::MAX_GRAPHS {
         return Err(too_large(format!("{} graphs", SubmittedBatch::MAX_GRAPHS)));
@@ -90,11 +91,13 @@ impl Api {
         if let Some(Reply::BatchSubmitted { created }) = self.earlier_reply() {
             return Ok(created);
         }
-        let demand = graphs.iter().map(|graph| graph.demand).fold(Demand::default(), Demand::plus);
-        let _reservation = match self.shared.capacity.admit(demand).await {
+        // Graphs that were already submitted need neither room nor a store, but finding them takes a quorum read.
+        let _reservation = match self.admit_batch(graphs.iter().enumerate().collect()).await {
             Ok(reservation) => reservation,
-            Err(_) if self.are_submitted(&graphs).await? => return Ok(0),
-            Err(shortage) => return Err(self.no_room("this batch", shortage)),
+            Err(_) => match self.unsubmitted(&graphs).await? {
+                new if new.is_empty() => return Ok(0),
+                new => self.admit_batch(new).await?,
+            },
         };
         let command = Command::SubmitBatch(graphs.into_iter().map(|graph| graph.bytes.into()).collect());
         let Reply::BatchSubmitted { created } = self.propose(command).await? else {
@@ -103,13 +106,24 @@ impl Api {
         Ok(created)
     }
 
-    /// Whether a linearizable read finds an identical graph, or its tombstone, for each of them.
-    async fn are_submitted(&self, graphs: &[ParsedGraph]) -> Result<bool, Problem> {
+    /// Checks that graphs with outputs have a store, and reserves room for all. Each comes with its index in the batch.
+    async fn admit_batch(&self, graphs: Vec<(usize, &ParsedGraph)>) -> Result<Reservation, Problem> {
+        if let Some((index, producer)) = graphs.iter().find_map(|(index, it)| Some((index, it.producer.as_ref()?))) {
+            self.require_store(producer)
+                .map_err(|it| Problem::new(it.kind, format!("graphs[{index}]: {}", it.detail)))?;
+        }
+        let demand = graphs.iter().map(|(_, graph)| graph.demand).fold(Demand::default(), Demand::plus);
+        self.shared.capacity.admit(demand).await.map_err(|shortage| self.no_room("this batch", shortage))
+    }
+
+    /// The graphs for which a linearizable read finds no identical graph or tombstone, with their indexes.
+    async fn unsubmitted<'a>(&self, graphs: &'a [ParsedGraph]) -> Result<Vec<(usize, &'a ParsedGraph)>, Problem> {
         let replica = &self.shared.replica;
         replica.read_index().await.map_err(|_| Problem::no_leader())?;
-        Ok(graphs.iter().all(|ParsedGraph { id, bytes, .. }| {
+        let is_new = |(_, ParsedGraph { id, bytes, .. }): &(usize, &ParsedGraph)| {
             let stored = replica.read(|state| state.submitted_digest(id));
-            stored.is_some() && stored == GraphSource::digest(&[Arc::from(bytes.as_slice())])
-        }))
+            stored.is_none() || stored != GraphSource::digest(&[Arc::from(bytes.as_slice())])
+        };
+        Ok(graphs.iter().enumerate().filter(is_new).collect())
     }
 }

@@ -38,9 +38,16 @@ pub(crate) async fn submit(
     let options = read_options(&headers, query)?;
     let wait = requested_wait(&headers)?;
 
+    let has_bundle = options.bundle.is_some();
     let read = move |body: &[u8], reader: &Reader<'_>| reader.read(body, &options).map_err(Problem::invalid);
     let graph = api.with_reader(body, read).await?;
-    let warnings = api.check_graph(&graph).await?.into_iter().map(warning_view).collect();
+    if has_bundle || graph.producer.is_some() {
+        api.require_files_level().await?;
+    }
+    if let Some(producer) = &graph.producer {
+        api.require_store_unless_submitted(producer, &graph.id, &graph.bytes).await?;
+    }
+    let warnings = api.warnings_about(&graph).into_iter().map(warning_view).collect();
     let ParsedGraph { id, bytes, demand, .. } = graph;
     let commit = api.commit_graph(&id, bytes, demand, part_bytes(&limits));
     let new = if planted(Bug::AckBeforeCommit) {
@@ -131,20 +138,13 @@ impl Api {
         if is_small { read() } else { self.run_with_parse_permit(read).await? }
     }
 
-    /// Checks that the cluster supports the graph's files, and returns all warnings about the graph.
-    pub(super) async fn check_graph(&self, graph: &ParsedGraph) -> Result<Vec<Fault>, Problem> {
+    pub(super) fn warnings_about(&self, graph: &ParsedGraph) -> Vec<Fault> {
         let mut warnings = graph.warnings.clone();
-        if graph.has_bundle || graph.producer.is_some() {
-            self.require_files_level().await?;
-        }
-        if let Some(producer) = &graph.producer {
-            self.require_store_unless_submitted(producer, &graph.id, &graph.bytes).await?;
-            warnings.extend(self.store_warning(producer));
-        }
+        warnings.extend(graph.producer.as_ref().and_then(|producer| self.store_warning(producer)));
         warnings.extend(graph.run_node.as_ref().and_then(|node| self.shell_warning(node)));
         warnings.extend(self.approver_warnings(&graph.approvers));
         warnings.extend(self.shared.replica.read(|state| graph.requests.warnings(state)));
-        Ok(warnings)
+        warnings
     }
 
     pub(crate) fn known_tools(&self) -> Vec<String> {
@@ -193,13 +193,12 @@ pub(crate) struct ParsedGraph {
     pub(super) bytes: Vec<u8>,
     pub(super) demand: Demand,
     pub(super) instances: u64,
-    has_bundle: bool,
     /// Problems that do not prevent the submission.
     warnings: Vec<Fault>,
     /// The first node with a shell command (`run`).
     run_node: Option<Name>,
     /// The first node with `outputs`.
-    producer: Option<Name>,
+    pub(super) producer: Option<Name>,
     requests: Requests,
     approvers: Approvers,
 }
@@ -232,7 +231,6 @@ impl Reader<'_> {
                     bytes,
                     demand,
                     instances: graph.nodes.iter().map(|node| u64::from(node.instances())).sum(),
-                    has_bundle: options.bundle.is_some(),
                     warnings: [about_text, graph.warnings(now)].concat(),
                     run_node,
                     producer: first_producer(&graph),

@@ -7,9 +7,7 @@ use std::time::Duration;
 use antfarm_api::Operation;
 use antfarm_api::requests::RetryRequest;
 use antfarm_api::requests::{MemberChangeRequest, Page, TransferRequest};
-use antfarm_api::views::SubmittedBatch;
 use antfarm_env::{Env, Net};
-use antfarm_model::ContentDigest;
 use antfarm_tls::Trust;
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
@@ -187,18 +185,6 @@ impl Client {
     /// `application/x-ndjson`.
     pub async fn submit(&self, document: impl Into<Bytes>, kind: &'static str) -> Result<Submitted, ClientError> {
         self.send_graph(&Ask::post(Operation::SubmitGraph.path(), document, kind)).await
-    }
-
-    /// Submits all of these JSON graphs, or none if one is refused. For small graphs this is much faster than
-    /// submitting each. `bundle` names an uploaded bundle that holds the `files` of all of them.
-    pub async fn submit_batch(
-        &self,
-        documents: &[String],
-        bundle: Option<ContentDigest>,
-    ) -> Result<SubmittedBatch, ClientError> {
-        let target = with_query(Operation::SubmitBatch.path(), &[("bundle", bundle.map(|digest| digest.to_string()))]);
-        let answer = self.ask(&Ask::post(target, format!(r#"{{"graphs":[{}]}}"#, documents.join(",")), JSON)).await;
-        answer.map_err(|error| error.or_old_queen(StatusCode::NOT_FOUND.as_u16()))?.json()
     }
 
     pub(crate) async fn send_graph(&self, ask: &Ask) -> Result<Submitted, ClientError> {

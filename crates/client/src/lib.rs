@@ -9,6 +9,7 @@ mod address;
 mod answer;
 mod archive;
 mod backup;
+mod batches;
 mod bundles;
 mod client;
 mod compat;

@@ -178,8 +178,7 @@ mod tests {
     fn every_workload_pattern_builds_valid_graphs_with_the_requested_instance_count() {
         for pattern in Pattern::value_variants() {
             for document in pattern.documents("work", 60, 3) {
-                let parse =
-                    if *pattern == Pattern::Batches { document::parse_graph } else { document::parse_ndjson_graph };
+                let parse = if *pattern == Pattern::Batches { document::graph } else { document::parse_ndjson_graph };
                 let graph = parse(document.body.as_bytes(), &Limits::default());
                 let graph = graph.unwrap_or_else(|faults| panic!("{pattern:?}: {faults:?}"));
                 assert_eq!(document.instance_count(), 20, "{pattern:?}");

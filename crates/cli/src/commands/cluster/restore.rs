@@ -176,7 +176,7 @@ impl Restored {
         let (index, env) = (state.applied().index.0, Env::new(SystemEnvironment::current()));
         let lease = fences.previous_lease.unwrap_or_default();
         let write = async |store: &Store| Ok(store.restore_assuming(state, &cluster, lease, &env).await?);
-        let (state, replaced) = dir.replace(config.storage.engine, write).await?;
+        let (state, replaced) = Box::pin(dir.replace(config.storage.engine, write)).await?;
         let Summary { last_write, open_instances, needs_decision, .. } = Summary::of(&state);
         let previous_lease = state.predecessor().map_or(lease, |old| old.lease).max(config.policy().lease_ttl);
         let graphs = state.graphs_from(antfarm_model::GraphNo(0));

@@ -184,8 +184,7 @@ impl State {
     /// if one of its non-pure `for_each` tools is offered only by foragers too old for item keys. Foragers whose
     /// protocol level is not recorded yet are ignored.
     pub(crate) fn gives_item_keys(&self, shape: &Shape) -> bool {
-        let has_children = shape.all_options().values().any(|options| options.sub_graph().is_some());
-
+        let has_children = shape.has_sub_graph();
         let lists = || {
             shape
                 .controls()

@@ -42,7 +42,7 @@ impl<'a> Unvisited<'a> {
         let tools = placer.permits.released_tools();
         let mut at_once: Vec<_> = placer.permits.released_subqueues(class).collect();
         if placer.is_exhaustive {
-            at_once.extend(index.ready.subqueues(class).map(|(_, subqueue)| subqueue).filter(|it| {
+            at_once.extend(index.ready.subqueues(class).filter(|it| {
                 (!index.throttle.holds_tool(it.tool) || tools.contains(&it.tool))
                     && it.capped.is_none_or(|graph| !index.throttle.holds_graph(graph))
             }));

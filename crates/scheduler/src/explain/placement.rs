@@ -1,40 +1,26 @@
 //! Why a ready instance has no forager.
 
-use std::collections::BTreeMap;
-
 use antfarm_model::{CostClass, Labels, Name, ToolNo};
 
 use super::reason::{Obstacle, Reason};
 use super::{MAX_LISTED, View};
-use crate::index::{Index, QueueItem, SubqueueId};
 use crate::machine::State;
 use crate::state::{Forager, ForagerState, InstanceId};
 
 /// Maximum number of instances counted ahead of an instance in its queue.
 const MAX_AHEAD: usize = 10_000;
 
-/// How many subqueues [`State::ready_fronts`] examines by age.
-const OLDEST_SUBQUEUES: usize = 256;
-
 impl State {
     /// The first ready instance of each subqueue of a cost class. A subqueue holds the instances that the same foragers
     /// may run. Those that a limit holds back come last. Each item costs O(log n).
     pub fn ready_fronts(&self, class: CostClass) -> impl Iterator<Item = InstanceId> {
-        self.unthrottled_first(class).map(|(head, _)| head.instance)
+        self.index.ready.pools(class).unthrottled_first().map(|(head, _)| head.instance)
     }
 
     /// The last ready instance of each subqueue of a cost class, in the order of [`State::ready_fronts`].
     pub fn ready_backs(&self, class: CostClass) -> impl Iterator<Item = InstanceId> {
-        self.unthrottled_first(class).filter_map(move |(_, subqueue)| self.index.ready.last(class, subqueue))
-    }
-
-    /// Starts with the oldest subqueues, because under the fair order the pools do not sort them by age.
-    fn unthrottled_first(&self, class: CostClass) -> impl Iterator<Item = (QueueItem, &SubqueueId)> {
-        let Index { ready, throttle, .. } = &self.index;
-        let oldest = ready.subqueues(class).take(OLDEST_SUBQUEUES).filter(|(_, it)| !throttle.is_throttled(it));
-        let oldest: BTreeMap<_, _> = oldest.map(|(front, subqueue)| (*front, subqueue)).collect();
-        let all = ready.pools(class).unthrottled_first();
-        oldest.clone().into_iter().chain(all.filter(move |(front, _)| !oldest.contains_key(front)))
+        let ready = &self.index.ready;
+        ready.pools(class).unthrottled_first().filter_map(move |(_, subqueue)| ready.last(class, subqueue))
     }
 }
 

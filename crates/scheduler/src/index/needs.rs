@@ -14,18 +14,26 @@ use crate::collections::of_set;
 /// Lists with a common prefix are adjacent, so the set is searched like a trie. A label that many subqueues share
 /// therefore costs nothing if the forager lacks another of their labels.
 #[derive(Debug, Clone, Default, PartialEq)]
-pub(super) struct Needs(BTreeSet<Member>);
+pub(super) struct Needs {
+    members: BTreeSet<Member>,
+    /// The total length of the members' keys.
+    properties: usize,
+}
 
 type Member = (Vec<Property>, SubqueueId);
 
 impl Needs {
     pub(super) fn insert(&mut self, subqueue: &SubqueueId) {
-        self.0.extend(member(subqueue));
+        if let Some(member) = member(subqueue) {
+            self.properties += member.0.len();
+            self.members.insert(member);
+        }
     }
 
     pub(super) fn remove(&mut self, subqueue: &SubqueueId) {
         if let Some(member) = member(subqueue) {
-            self.0.remove(&member);
+            self.properties -= member.0.len();
+            self.members.remove(&member);
         }
     }
 
@@ -60,17 +68,18 @@ impl Needs {
     }
 
     fn seek(&self, key: &[Property]) -> impl Iterator<Item = &Member> + use<'_> {
-        self.0.range((key.to_vec(), SubqueueId::first_of(ToolNo(0)))..)
+        self.members.range((key.to_vec(), SubqueueId::first_of(ToolNo(0)))..)
     }
 
-    /// Memory use in bytes, without the labels' text. O(subqueues).
+    /// Memory use in bytes, without the labels' text.
     pub(super) fn bytes(&self) -> usize {
-        of_set(&self.0) + self.0.iter().map(|(key, _)| key.capacity() * size_of::<Property>()).sum::<usize>()
+        of_set(&self.members) + self.properties * size_of::<Property>()
     }
 }
 
 fn member(subqueue: &SubqueueId) -> Option<Member> {
     let mut key: Vec<_> = Property::needed_by(subqueue).collect();
     key.sort_unstable();
+    key.shrink_to_fit();
     (!key.is_empty()).then(|| (key, subqueue.clone()))
 }

@@ -4,10 +4,9 @@
 //! A decision rules out a pool in one step, and never sees one that no forager matches or that a limit holds back.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::ops::Bound;
 use std::sync::Arc;
 
-use antfarm_model::{CostClass, EffectClass, GraphNo, Span, ToolNo};
+use antfarm_model::{CostClass, GraphNo, Span, ToolNo};
 
 use super::forager_set::ForagerSet;
 use super::free::FreeSlots;
@@ -22,8 +21,9 @@ use crate::state::Core;
 #[derive(Debug, Clone, Default, PartialEq)]
 pub(crate) struct Pools {
     all: BTreeMap<Arc<PoolId>, Pool>,
-    /// The pools of each [`Status`], by their first members.
-    by_status: [BTreeMap<Priority, Arc<PoolId>>; Status::Throttled as usize + 1],
+    open: BTreeMap<Priority, Arc<PoolId>>,
+    /// All pools. Under the fair order, this differs from the order of their priorities.
+    by_front: BTreeMap<Front, Arc<PoolId>>,
     /// The pools with requests that a forager matches, also if a limit holds them back.
     sized: BTreeSet<Arc<PoolId>>,
 }
@@ -64,16 +64,19 @@ pub(crate) struct Pool {
     members: BTreeMap<Priority, SubqueueId>,
     /// The smallest request of each member.
     sizes: SizeMap<Priority>,
-    /// The pool's place in `Pools::by_status`.
-    listed: Option<(Status, Priority)>,
+    /// The members' ranks, by their first instances.
+    fronts: BTreeMap<QueueItem, Option<Rank>>,
+    /// The pool's key in `Pools::open`.
+    open_at: Option<Priority>,
+    /// The pool's key in `Pools::by_front`.
+    front: Option<Front>,
 }
 
-#[derive(Debug, Clone, Copy, PartialEq)]
-enum Status {
-    Open,
-    Unmatched,
-    /// A limit holds the pool back, whether or not a forager matches it.
-    Throttled,
+/// The first instance of a pool or a subqueue. Those that a limit holds back sort last.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct Front {
+    is_throttled: bool,
+    item: QueueItem,
 }
 
 /// The parts of the state that determine a subqueue's pool, and whether that is open.
@@ -89,29 +92,23 @@ pub(crate) struct PoolInputs<'a> {
 impl Pools {
     /// The pools that a forager matches and no limit holds back, in the order of their first members.
     pub(crate) fn open(&self) -> &BTreeMap<Priority, Arc<PoolId>> {
-        &self.by_status[Status::Open as usize]
+        &self.open
     }
 
-    /// All subqueues with their first instances, by priority, but those that a limit holds back last. O(log n) for each.
+    /// All subqueues in the order of their first instances, but those that a limit holds back last. O(log n) for each.
     pub(crate) fn unthrottled_first(&self) -> impl Iterator<Item = (QueueItem, &SubqueueId)> {
-        self.members(&[Status::Open, Status::Unmatched]).chain(self.members(&[Status::Throttled]))
-    }
-
-    /// Merges the pools with these statuses. A pool joins once the first member of the pool before it was yielded.
-    fn members(&self, statuses: &'static [Status]) -> impl Iterator<Item = (QueueItem, &SubqueueId)> {
-        let first_pool = move |status: Status, from: Bound<Priority>| {
-            let (first, id) = self.by_status[status as usize].range((from, Bound::Unbounded)).next()?;
-            Some((*first, self.pool(id)))
-        };
-        let mut heads: BTreeMap<_, _> = statuses.iter().filter_map(|it| first_pool(*it, Bound::Unbounded)).collect();
+        let mut pools = self.by_front.iter().map(|(front, id)| (*front, self.pool(id)));
+        let mut heads = BTreeMap::from_iter(pools.next());
         std::iter::from_fn(move || {
-            let (priority, pool) = heads.pop_first()?;
-            let (member, next) = pool.member(priority);
-            heads.extend(next.map(|next| (next, pool)));
-            if let Some((status, first)) = pool.listed.filter(|(_, first)| *first == priority) {
-                heads.extend(first_pool(status, Bound::Excluded(first)));
+            let (front, pool) = heads.pop_first()?;
+            let mut members = pool.fronts.range(front.item..);
+            let (_, &rank) = members.next()?;
+            heads.extend(members.next().map(|(&item, _)| (Front { item, ..front }, pool)));
+            // A pool joins the merge once the pool before it has yielded its first member.
+            if pool.front == Some(front) {
+                heads.extend(pools.next());
             }
-            Some((priority.front, member))
+            Some((front.item, &pool.members[&Priority { rank, front: front.item }]))
         })
     }
 
@@ -150,19 +147,12 @@ impl Pools {
         let pool = self.all.entry(Arc::clone(id)).or_default();
         change(pool);
         let is_matched = inputs.free.is_offered(id.tool) && !id.foragers.as_ref().is_some_and(ForagerSet::is_empty);
-        let status = match (id.is_throttled(inputs.throttle), is_matched) {
-            (true, _) => Status::Throttled,
-            (false, true) => Status::Open,
-            (false, false) => Status::Unmatched,
-        };
-        let listed = pool.first().map(|first| (status, first));
-        if listed != pool.listed {
-            if let Some((status, first)) = std::mem::replace(&mut pool.listed, listed) {
-                self.by_status[status as usize].remove(&first);
-            }
-            self.by_status[status as usize].extend(listed.map(|(_, first)| (first, Arc::clone(id))));
-        }
-        if id.size.is_some() && is_matched && listed.is_some() {
+        let is_throttled = id.is_throttled(inputs.throttle);
+        let open_at = pool.first().filter(|_| is_matched && !is_throttled);
+        let front = pool.fronts.first_key_value().map(|(&item, _)| Front { is_throttled, item });
+        rekey(&mut self.open, id, &mut pool.open_at, open_at);
+        rekey(&mut self.by_front, id, &mut pool.front, front);
+        if id.size.is_some() && is_matched && front.is_some() {
             self.sized.insert(Arc::clone(id));
         } else if id.size.is_some() {
             self.sized.remove(id);
@@ -174,8 +164,23 @@ impl Pools {
 
     /// Memory use in bytes. O(pools).
     pub(super) fn bytes(&self) -> usize {
-        let members = self.all.values().map(|pool| of_map(&pool.members));
-        of_map(&self.all) + self.by_status.iter().map(of_map).chain(members).sum::<usize>()
+        let members = self.all.values().map(|pool| of_map(&pool.members) + of_map(&pool.fronts));
+        of_map(&self.all) + of_map(&self.open) + of_map(&self.by_front) + members.sum::<usize>()
+    }
+}
+
+/// Moves a pool from `key` to `new_key`. A pool without a key is not in `order`.
+fn rekey<K: Ord + Copy>(
+    order: &mut BTreeMap<K, Arc<PoolId>>,
+    id: &Arc<PoolId>,
+    key: &mut Option<K>,
+    new_key: Option<K>,
+) {
+    if *key != new_key {
+        if let Some(old_key) = std::mem::replace(key, new_key) {
+            order.remove(&old_key);
+        }
+        order.extend(new_key.map(|key| (key, Arc::clone(id))));
     }
 }
 
@@ -198,11 +203,13 @@ impl Pool {
 
     pub(super) fn insert(&mut self, priority: Priority, subqueue: SubqueueId, least: Option<Size>) {
         self.members.insert(priority, subqueue);
+        self.fronts.insert(priority.front, priority.rank);
         self.sizes.set(priority, least);
     }
 
     pub(super) fn remove(&mut self, priority: Priority) {
         self.members.remove(&priority);
+        self.fronts.remove(&priority.front);
         self.sizes.set(priority, None);
     }
 }
@@ -229,8 +236,7 @@ impl PoolInputs<'_> {
         if self.core.restore.as_ref()?.activated.is_some_and(|activated| graph.0 >= activated.base) {
             return None;
         }
-        let tools = self.core.graphs.get(&graph)?.shape.possible_tools();
-        tools.filter(|it| it.effects == EffectClass::Guarded).map(|it| it.disconnect_grace.unwrap_or_default()).max()
+        self.core.graphs.get(&graph)?.shape.guarded_tools().map(|it| it.disconnect_grace.unwrap_or_default()).max()
     }
 
     pub(super) fn priority(self, class: CostClass, subqueue: &SubqueueId, front: QueueItem) -> Priority {

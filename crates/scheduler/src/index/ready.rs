@@ -193,7 +193,7 @@ impl ReadyQueues {
     /// Marks all subqueues as changed.
     pub(crate) fn touch_all(&mut self) {
         for subqueues in &mut self.classes {
-            subqueues.touch(subqueues.by_front().map(|(_, subqueue)| subqueue.clone()).collect());
+            subqueues.touch(subqueues.ids().cloned().collect());
         }
     }
 
@@ -221,9 +221,8 @@ impl ReadyQueues {
         })
     }
 
-    /// The subqueues of a class, ordered by their first instances.
-    pub(crate) fn subqueues(&self, class: CostClass) -> impl Iterator<Item = (&QueueItem, &SubqueueId)> {
-        self.classes[class.index()].by_front()
+    pub(crate) fn subqueues(&self, class: CostClass) -> impl Iterator<Item = &SubqueueId> {
+        self.classes[class.index()].ids()
     }
 
     /// The instances of a subqueue, in order.

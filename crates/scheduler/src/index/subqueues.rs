@@ -1,5 +1,4 @@
-//! The subqueues of one cost class, ordered by their first ready instance. A subqueue holds the ready instances that
-//! the same foragers may run.
+//! The subqueues of one cost class. A subqueue holds the ready instances that the same foragers may run.
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
@@ -64,8 +63,6 @@ pub(super) type Buckets = BTreeMap<(WallTime, GraphNo), Bucket>;
 #[derive(Debug, Clone, Default, PartialEq)]
 pub(super) struct Subqueues {
     all: BTreeMap<SubqueueId, Subqueue>,
-    /// The subqueues, keyed by their first instance as of the last `reorder`.
-    by_front: BTreeMap<QueueItem, SubqueueId>,
     pub(super) pools: Pools,
     /// The members of the pools, by what they need of a forager.
     needs: Needs,
@@ -114,7 +111,7 @@ impl Subqueues {
 
     /// Reorders the changed subqueues, so that a subqueue moves at most once per entry. O(log n) for each change.
     pub(super) fn reorder(&mut self, class: CostClass, inputs: PoolInputs<'_>) {
-        let Self { all, by_front, pools, needs, changed } = self;
+        let Self { all, pools, needs, changed } = self;
         for subqueue in changed.drain(..) {
             let Some(queue) = all.get_mut(&subqueue) else { continue };
             for key in queue.resized.drain(..) {
@@ -132,8 +129,6 @@ impl Subqueues {
                 (None, None) | (Some(_), Some(_)) => {}
             }
             if before != after.as_ref() || subqueue.size.is_some() {
-                before.map(|(_, priority)| by_front.remove(&priority.front));
-                by_front.extend(after.as_ref().map(|(_, priority)| (priority.front, subqueue.clone())));
                 queue.move_to(after, &subqueue, pools, inputs);
             }
             if queue.buckets.is_empty() {
@@ -156,14 +151,13 @@ impl Subqueues {
         self.changed.extend(subqueues);
     }
 
-    /// The subqueues with their first instances, ordered by those instances.
-    pub(super) fn by_front(&self) -> impl Iterator<Item = (&QueueItem, &SubqueueId)> {
-        self.by_front.iter()
+    pub(super) fn ids(&self) -> impl Iterator<Item = &SubqueueId> {
+        self.all.keys()
     }
 
-    /// Memory use in bytes, without the buckets. O(subqueues).
+    /// Memory use in bytes, without the buckets. O(pools).
     pub(super) fn bytes(&self) -> usize {
-        of_map(&self.all) + of_map(&self.by_front) + self.pools.bytes() + self.needs.bytes()
+        of_map(&self.all) + self.pools.bytes() + self.needs.bytes()
     }
 
     /// The buckets of all subqueues.

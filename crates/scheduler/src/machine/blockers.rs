@@ -1,6 +1,6 @@
 //! Finds the [`Blocker`]s of a schedule or a limit.
 
-use antfarm_model::{EffectClass, Elapsed, GraphNo, Name, NodeNo, Overlap, Span};
+use antfarm_model::{Elapsed, GraphNo, Name, NodeNo, Overlap, Span};
 
 use super::State;
 use crate::command::{Blocker, BlockerState};
@@ -39,8 +39,7 @@ impl State {
         if !is_limited {
             return None;
         }
-        let guarded = shape.possible_tools().filter(|used| used.effects == EffectClass::Guarded);
-        let graces = guarded.map(|used| self.longest_grace(used));
+        let graces = shape.guarded_tools().map(|used| self.longest_grace(used));
         self.previous_cluster_wait(graces.max()?, now)
     }
 

@@ -153,6 +153,11 @@ impl Shape {
         &self.root.options
     }
 
+    /// O(nodes with options).
+    pub(crate) fn has_sub_graph(&self) -> bool {
+        self.root.options.values().any(|options| options.sub_graph().is_some())
+    }
+
     /// Whether the node's instances become ready as soon as its dependencies, its arguments and `not_before` allow.
     pub(crate) fn is_unconditional(&self, node: NodeNo) -> bool {
         let options = self.options(node);

@@ -211,6 +211,24 @@ fn ready_fronts_merges_the_pools_and_lists_throttled_subqueues_last() {
 }
 
 #[test]
+fn ready_fronts_starts_with_the_oldest_unthrottled_subqueue_behind_many_throttled_ones() {
+    for order in ORDERS {
+        let mut cluster = cluster(order);
+        register(&mut cluster, "x", &TOOLS, 0);
+        cluster.limit("call", concurrency(1));
+        cluster.array("throttled", "call", 2, "");
+        finish(&mut cluster, 0, 0);
+        let pinned = |at| submission(&format!("{{id: g{at}, nodes: {{a: {{tool: call, pin: p{at}}}}}}}"));
+        cluster.apply((0..300).map(pinned).collect());
+        cluster.submit("{id: older, max_parallel: 1, nodes: {a: {tool: work, pin: y}}}").expect("it is valid");
+        cluster.submit("{id: newer, nodes: {a: {tool: work, pin: y}}}").expect("it is valid");
+        let graphs = cluster.state.ready_fronts(CostClass::Cpu).filter_map(|id| cluster.state.graph(id.graph));
+        let ids: Vec<_> = graphs.map(|graph| graph.shape().graph().id.as_str()).collect();
+        assert_eq!((&ids[..4], ids.len()), (&["older", "newer", "throttled", "g0"][..], 303), "{order:?}");
+    }
+}
+
+#[test]
 fn a_decision_does_not_merge_the_restored_graphs_that_wait_for_old_leases() {
     let graph = |id| submission(&format!("{{id: g{id}, max_parallel: 2, nodes: {{a: {{tool: write}}}}}}"));
     for order in ORDERS {

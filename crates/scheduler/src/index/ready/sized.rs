@@ -88,9 +88,8 @@ impl ReadyQueues {
     /// O(buckets).
     pub(crate) fn demand(&self, throttle: &Throttle) -> Demand {
         let mut demand = Demand::default();
-        for (class, subqueues) in CostClass::ALL.into_iter().zip(&self.classes) {
-            for (_, subqueue) in self.subqueues(class).filter(|(_, it)| it.size.is_some() && !throttle.is_throttled(it))
-            {
+        for subqueues in &self.classes {
+            for subqueue in subqueues.ids().filter(|it| it.size.is_some() && !throttle.is_throttled(it)) {
                 let (Some(size), Some(buckets)) = (&subqueue.size, subqueues.buckets(subqueue)) else { continue };
                 let named = size.names().iter().cloned().map(Resource::Named);
                 let resources = [Resource::Cpus, Resource::Memory, Resource::Gpus].into_iter().chain(named);

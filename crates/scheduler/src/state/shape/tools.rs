@@ -83,6 +83,11 @@ impl Shape {
         self.tools.iter().chain(&self.shell_variants)
     }
 
+    /// The `guarded` ones among the [possible tools](Self::possible_tools).
+    pub(crate) fn guarded_tools(&self) -> impl Iterator<Item = &ToolUse> {
+        self.possible_tools().filter(|used| used.effects == EffectClass::Guarded)
+    }
+
     /// Whether a node with this tool may be irrevocable, also in a child that has not started. O(log tools).
     pub(crate) fn may_be_irrevocable(&self, tool: ToolNo) -> bool {
         self.irrevocable_tools.contains(&tool)
@@ -113,8 +118,8 @@ impl Shape {
         let is_shell = |name: &Name| name.as_str() == SHELL_TOOL;
         let Some(shell) = self.tool_names.iter().position(is_shell).and_then(|at| self.tools.get(at)) else { return };
         // The nodes of a sub-graph are not known yet.
-        let has_sub_graph = self.root.options.values().any(|options| options.sub_graph().is_some());
-        if has_sub_graph || self.root.kinds.iter().any(|kind| kind.run.effects == Some(EffectClass::Irrevocable)) {
+        if self.has_sub_graph() || self.root.kinds.iter().any(|kind| kind.run.effects == Some(EffectClass::Irrevocable))
+        {
             self.irrevocable_tools.insert(shell.tool);
         }
         if self.root.kinds.iter().any(|kind| kind.run.has_classes() || kind.tool.is_err()) {

@@ -10,7 +10,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use antfarm_env::Env;
-use antfarm_model::Span;
+use antfarm_model::{Fence, GraphNo, NodeNo, Span};
 use antfarm_protocol::{AttemptRef, MAX_ATTEMPTS, WorkerReport};
 use futures_util::future::OptionFuture;
 use tokio::sync::{mpsc, oneshot, watch};
@@ -435,7 +435,9 @@ impl Client {
 
     /// Waits for the reply to a numbered request. Other events are dropped, because the next forager gets them again.
     async fn await_receipt(&mut self) {
-        let (last, Some(&attempt)) = (self.next_log_read, self.programs.keys().next()) else { return };
+        // A keeper also replies for an attempt that it does not have.
+        let attempt = AttemptRef { graph: GraphNo(0), node: NodeNo(0), index: 0, fence: Fence(0) };
+        let last = self.next_log_read;
         self.send(&KeeperRequest::Log { request: last, attempt });
         let Some(connection) = &mut self.connection else { return };
         while let Some(event) = connection.channel.next().await

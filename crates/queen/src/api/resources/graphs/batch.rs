@@ -6,7 +6,7 @@ use std::sync::Arc;
 use antfarm_api::requests::BundleQuery;
 use antfarm_api::views::SubmittedBatch;
 use antfarm_model::document::{Format, MAX_FAULTS, ReadOptions};
-use antfarm_model::{Fault, FeatureLevel};
+use antfarm_model::{Fault, FeatureLevel, Name};
 use antfarm_scheduler::{Command, GraphSource, Reply};
 use axum::Json;
 use axum::http::StatusCode;
@@ -14,6 +14,7 @@ use bytes::Bytes;
 use serde::Deserialize;
 use serde_json::value::RawValue;
 
+use super::resubmit::REMOVED;
 use super::submit::{ParsedGraph, Reader, warning_view};
 use super::upload::part_bytes;
 use crate::api::Api;
@@ -42,7 +43,10 @@ pub(crate) async fn submit(
     options.bundle = query.bundle.as_deref().map(query_digest).transpose()?;
     let graphs = api.with_reader(body, move |body, reader| read(body, reader, &options)).await?;
     let mut view = SubmittedBatch::default();
-    let warnings = |(index, graph)| api.warnings_about(graph).into_iter().map(move |warning| within(index, warning));
+    let warnings = |(index, graph)| {
+        let warnings = api.removal_warning(graph).map_or_else(|| api.warnings_about(graph), |removed| vec![removed]);
+        warnings.into_iter().map(move |warning| within(index, warning))
+    };
     view.warnings = graphs.iter().enumerate().flat_map(warnings).take(MAX_FAULTS).map(warning_view).collect();
     view.created = api.commit_batch(graphs).await?;
     Ok((if view.created > 0 { StatusCode::CREATED } else { StatusCode::OK }, Json(view)))
@@ -86,6 +90,13 @@ fn within(index: usize, Fault { path, message, .. }: Fault) -> Fault {
 }
 
 impl Api {
+    /// A warning if a removed graph has this id. The batch is refused unless they are identical.
+    fn removal_warning(&self, graph: &ParsedGraph) -> Option<Fault> {
+        let id = Name::new(&graph.id).ok()?;
+        let is_removed = self.shared.replica.read(|state| state.removed_graph(&id).is_some());
+        is_removed.then(|| Fault { path: "id".to_owned(), position: None, message: REMOVED.to_owned() })
+    }
+
     /// Commits the graphs, and returns how many are new.
     async fn commit_batch(&self, graphs: Vec<ParsedGraph>) -> Result<usize, Problem> {
         if let Some(Reply::BatchSubmitted { created }) = self.earlier_reply() {
@@ -120,10 +131,15 @@ impl Api {
     async fn unsubmitted<'a>(&self, graphs: &'a [ParsedGraph]) -> Result<Vec<(usize, &'a ParsedGraph)>, Problem> {
         let replica = &self.shared.replica;
         replica.read_index().await.map_err(|_| Problem::no_leader())?;
-        let is_new = |(_, ParsedGraph { id, bytes, .. }): &(usize, &ParsedGraph)| {
-            let stored = replica.read(|state| state.submitted_digest(id));
-            stored.is_none() || stored != GraphSource::digest(&[Arc::from(bytes.as_slice())])
+        let stored = |ParsedGraph { id, bytes, .. }: &ParsedGraph| {
+            replica.read(|state| state.submitted_digest(id)).map(|digest| (digest, Arc::from(bytes.as_slice())))
         };
-        Ok(graphs.iter().enumerate().filter(is_new).collect())
+        let stored: Vec<_> = graphs.iter().map(stored).collect();
+        let compare = move || {
+            let differs = |(digest, bytes)| GraphSource::digest(&[bytes]) != Some(digest);
+            stored.into_iter().map(|stored| stored.is_none_or(differs)).collect::<Vec<_>>()
+        };
+        let is_new = self.run_with_parse_permit(compare).await?;
+        Ok(graphs.iter().enumerate().filter(|(index, _)| is_new[*index]).collect())
     }
 }

@@ -9,6 +9,9 @@ use crate::api::http::indexed::Indexed;
 use crate::api::http::problem::Problem;
 use crate::convert::summary_view;
 
+pub(super) const REMOVED: &str =
+    "this graph has already ended and been removed; unless it was archived, its results are gone";
+
 /// Whether an identical graph was submitted and has been removed. Such a graph will not run again, so its tools need no
 /// manifests.
 pub(crate) fn was_removed(replica: &Replica, graph: &GraphDefinition) -> bool {
@@ -31,8 +34,7 @@ impl Api {
 
     fn removed_view(&self, id: &str) -> Option<Indexed<GraphView>> {
         let id = Name::new(id).ok()?;
-        let message = "this graph has already ended and been removed; unless it was archived, its results are gone";
-        let warnings = vec![WarningView { path: "id".to_owned(), message: message.to_owned() }];
+        let warnings = vec![WarningView { path: "id".to_owned(), message: REMOVED.to_owned() }];
         self.shared.replica.read(|state| {
             let view = GraphView { warnings, ..summary_view(&id, state.removed_graph(&id)?) };
             Some(Indexed { at: state.applied().index, view })

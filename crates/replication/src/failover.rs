@@ -245,7 +245,7 @@ impl Failover {
             reports = reporters,
             round_trip_ms = latency.round_trip.as_millis(),
             sync_ms = latency.sync.as_millis(),
-            silence_limit_ms = (silence.ping_after + silence.reply_within).as_millis(),
+            silence_limit_ms = silence.limit().as_millis(),
             "campaigning: a quorum reports that the leader is {}",
             if self.silence.is_some() { "not responding" } else { "down" }
         );

@@ -182,8 +182,7 @@ impl Replica {
     /// How long a leader may currently be silent before this replica reports it as failed.
     #[doc(hidden)]
     pub fn silence_limit(&self) -> Duration {
-        let timeouts = self.core.context().timing.silence_timeouts();
-        timeouts.ping_after + timeouts.reply_within
+        self.core.context().timing.silence_timeouts().limit()
     }
 
     /// A timer for a short request to `member` that starts now. Resolves after `base` plus three round trips. While the

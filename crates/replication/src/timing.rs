@@ -60,6 +60,13 @@ pub(crate) struct SilenceTimeouts {
     pub(crate) shortened_by: Duration,
 }
 
+impl SilenceTimeouts {
+    /// How long a leader may be silent.
+    pub(crate) fn limit(self) -> Duration {
+        self.ping_after + self.reply_within
+    }
+}
+
 /// The latency that a replica currently measures.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 #[non_exhaustive]

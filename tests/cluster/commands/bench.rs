@@ -44,10 +44,23 @@ fn bench_latency_reports_plausible_percentiles_and_rates() {
 #[test]
 fn bench_growth_compares_a_chain_a_restart_and_a_paged_list_at_two_sizes() {
     let _turn = Turn::exclusive();
-    let call =
-        ["bench", "growth", "labels", "forager-restart", "pending-decisions", "--json", "--size", "11", "--runs", "1"];
+    let call = [
+        "bench",
+        "growth",
+        "labels",
+        "forager-restart",
+        "pending",
+        "pending-decisions",
+        "--json",
+        "--size",
+        "11",
+        "--runs",
+        "1",
+    ];
     let report = Command::antfarm(call).run().exits(0).json();
-    for (case, unit) in [("labels", "step"), ("forager-restart", "restart"), ("pending-decisions", "item")] {
+    for (case, unit) in
+        [("labels", "step"), ("forager-restart", "restart"), ("pending", "item"), ("pending-decisions", "item")]
+    {
         let case = &report["cases"][case];
         assert!(case["unit"] == unit && case["small"]["size"] == 11 && case["large"]["size"] == 110, "{report}");
         assert!(case["ratio"]["median"].as_f64() > Some(0.0), "{report}");

@@ -213,7 +213,7 @@ impl Leadership {
         let epoch = self.epoch();
         self.context.shared.metrics.stale_message("higher_epoch");
         self.foragers.on_session_closed(connection.id());
-        tracing::error!(epoch = epoch.0, "forager reported a higher epoch; confirming leadership with a quorum");
+        tracing::warn!(epoch = epoch.0, "forager reported a higher epoch; confirming leadership with a quorum");
         let reason = format!("this forager has seen a higher epoch than the leader's epoch {epoch}").into();
         connection.queue(Refused { reason, retry: true });
         self.quorum_check.require();

@@ -35,7 +35,7 @@ impl Silence {
 pub(super) async fn watch_leader(context: Arc<Context>, peers: Arc<Peers>, found: watch::Sender<Option<Silence>>) {
     let timing = &context.timing;
     loop {
-        let SilenceTimeouts { ping_after, reply_within, shortened_by } = timing.silence_timeouts();
+        let timeouts @ SilenceTimeouts { ping_after, reply_within, shortened_by } = timing.silence_timeouts();
         let silence = context
             .leader_contact
             .leader()
@@ -60,7 +60,7 @@ pub(super) async fn watch_leader(context: Arc<Context>, peers: Arc<Peers>, found
             // If the fixed limit would have kept this leader, return to it, so that such stalls cause one election only.
             sleep(shortened_by).await;
             if !silence.continues(&context) {
-                timing.record_false_alarm(ping_after + reply_within);
+                timing.record_false_alarm(timeouts.limit());
             }
         }
     }

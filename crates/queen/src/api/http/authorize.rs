@@ -12,7 +12,7 @@ use std::time::Duration;
 use antfarm_api::{Access, Operation};
 use antfarm_env::{Identity, Peer};
 use antfarm_model::{MemberId, TokenRole};
-use axum::extract::{MatchedPath, Request};
+use axum::extract::Request;
 use axum::http::request::Parts;
 use axum::http::{HeaderValue, Method, StatusCode, header};
 use axum::response::{IntoResponse, Response};
@@ -42,8 +42,8 @@ pub(crate) async fn authorize(api: Api, operation: Option<Operation>, request: R
     {
         match api.authenticate(&parts.headers).await {
             Ok(caller) if caller.role >= needed => drop(parts.extensions.insert(caller)),
-            Ok(caller) => return api.forbid(&parts, &caller, needed),
-            Err(Unauthenticated::Denied(denial)) => return api.deny(&parts, denial),
+            Ok(caller) => return api.forbid(operation, &parts, &caller, needed),
+            Err(Unauthenticated::Denied(denial)) => return api.deny(operation, &parts, denial),
             Err(Unauthenticated::CheckFailed(response)) => return response,
         }
     }
@@ -61,7 +61,7 @@ async fn run(api: Api, operation: Operation, handler: Handler, request: Request)
     // Check the token again: reading the body took time, and a new leader may only now have applied earlier
     // revocations.
     if let Err(denial) = api.check_caller() {
-        return api.deny(&parts, denial);
+        return api.deny(Some(operation), &parts, denial);
     }
     let is_read = operation.method() == Method::GET;
     let is_audited = !is_read || matches!(operation, Operation::Backup | Operation::ReadBackup);
@@ -70,7 +70,7 @@ async fn run(api: Api, operation: Operation, handler: Handler, request: Request)
     let mut response = handler.run(api.clone(), Request::from_parts(parts.clone(), body)).await;
     // A read can wait for a minute, during which the token may expire or be revoked.
     if is_read && let Err(denial) = api.check_caller() {
-        response = api.deny(&parts, denial);
+        response = api.deny(Some(operation), &parts, denial);
     }
     audit.status = Some(response.status());
     response
@@ -94,12 +94,6 @@ impl Drop for Audit<'_> {
         let end = if status.is_some() { "handled" } else { "abandoned" };
         tracing::info!(target: "antfarm_audit", %by, %method, %path, status, peer = %peer_of(parts), "request {end}");
     }
-}
-
-fn operation_of(request: &Parts) -> Option<Operation> {
-    let path = request.extensions.get::<MatchedPath>()?.as_str();
-    let method = if request.method == Method::HEAD { &Method::GET } else { &request.method };
-    Operation::ALL.iter().copied().find(|operation| operation.path() == path && operation.method() == method)
 }
 
 fn peer_of(request: &Parts) -> &str {
@@ -130,7 +124,7 @@ impl Api {
             && is_member(&self.shared.replica.members().borrow())
     }
 
-    fn deny(&self, request: &Parts, denial: Denial) -> Response {
+    fn deny(&self, operation: Option<Operation>, request: &Parts, denial: Denial) -> Response {
         let kind = match denial {
             Denial::Missing => "missing",
             Denial::Malformed => "malformed",
@@ -138,21 +132,27 @@ impl Api {
             Denial::Expired(..) => "expired",
             Denial::Revoked(_) => "revoked",
         };
-        self.log_refusal(request, kind, &denial.to_string());
+        self.log_refusal(operation, request, kind, &denial.to_string());
         Problem::from(denial).into_response()
     }
 
-    fn forbid(&self, request: &Parts, Caller { name, role, .. }: &Caller, needed: TokenRole) -> Response {
+    fn forbid(
+        &self,
+        operation: Option<Operation>,
+        request: &Parts,
+        Caller { name, role, .. }: &Caller,
+        needed: TokenRole,
+    ) -> Response {
         let cause = format!("the token {name} has the role {role}, but this request needs {needed}");
-        self.log_refusal(request, "role", &cause);
+        self.log_refusal(operation, request, "role", &cause);
         let problem = Problem::new(Kind::Forbidden, format!("{cause}: set ANTFARM_TOKEN to a token with that role"));
         ([(header::WWW_AUTHENTICATE, INSUFFICIENT_ROLE)], problem).into_response()
     }
 
     /// Logs the operation instead of the path, which could hold a secret.
-    fn log_refusal(&self, request: &Parts, kind: &'static str, cause: &str) {
+    fn log_refusal(&self, operation: Option<Operation>, request: &Parts, kind: &'static str, cause: &str) {
         if let Some(suppressed) = self.refusal_log.admit(kind, self.shared.env.monotonic()) {
-            let route = operation_of(request).map(|operation| format!("{} {}", operation.method(), operation.path()));
+            let route = operation.map(|operation| format!("{} {}", operation.method(), operation.path()));
             let route = route.as_deref().unwrap_or("unknown");
             tracing::warn!(cause, route, peer = %peer_of(request), suppressed, "request refused");
         }

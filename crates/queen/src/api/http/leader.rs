@@ -244,8 +244,7 @@ impl Api {
 
     /// The address of a member's API.
     pub(crate) fn http_address(&self, member: MemberId) -> Option<String> {
-        let members = self.shared.replica.status().members;
-        members.get(&member).map(|status| status.member.http.clone())
+        self.shared.destination(member).map(|destination| destination.address)
     }
 }
 

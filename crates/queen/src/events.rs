@@ -2,6 +2,7 @@
 
 mod count;
 mod document;
+mod entry;
 mod ring;
 
 use std::collections::BTreeMap;
@@ -19,7 +20,7 @@ use tokio::sync::watch;
 use crate::history::Recorder;
 use crate::metrics::Metrics;
 
-pub(crate) use document::ResolvedEvent;
+pub(crate) use entry::EntryEvents;
 pub(crate) use ring::Evicted;
 use ring::{Cursor, Ring};
 
@@ -95,7 +96,7 @@ impl Events {
     }
 
     /// All buffered events, oldest first.
-    pub(crate) fn buffered(&self) -> Vec<Arc<ResolvedEvent>> {
+    pub(crate) fn buffered(&self) -> Vec<Arc<EntryEvents>> {
         self.with_ring(|ring| ring.all())
     }
 
@@ -108,8 +109,9 @@ impl Events {
         f(&mut self.0.ring.lock().unwrap_or_else(PoisonError::into_inner))
     }
 
-    fn publish(&self, index: LogIndex, events: Vec<ResolvedEvent>) {
-        self.with_ring(|ring| ring.push(index, events));
+    fn publish(&self, entry: EntryEvents) {
+        let index = entry.index;
+        self.with_ring(|ring| ring.push(entry));
         self.0.head.send_replace(index);
     }
 
@@ -144,7 +146,7 @@ impl Events {
 
 impl EventReader {
     /// Waits for the next events. Returns the complete events of one or more entries, in order.
-    pub(crate) async fn next(&mut self) -> Result<Vec<Arc<ResolvedEvent>>, Evicted> {
+    pub(crate) async fn next(&mut self) -> Result<Vec<Arc<EntryEvents>>, Evicted> {
         loop {
             self.head.borrow_and_update();
             let events = self.events.with_ring(|ring| ring.read(&mut self.cursor))?;
@@ -174,16 +176,8 @@ async fn feed(events: Events, replica: Replica, mut outcomes: Outcomes, metrics:
                         }
                     });
                 }
-                let mut author = None;
-                let named = outcome.events.iter().filter_map(|event| {
-                    if let Event::Author(next) = event {
-                        author.clone_from(next);
-                    }
-                    Some(ResolvedEvent::new(&subjects, outcome.position.index, event)?.by(author.clone()))
-                });
-                let published = named.collect();
                 history.applied(&outcome, at, ready);
-                events.publish(outcome.position.index, published);
+                events.publish(EntryEvents::new(&subjects, outcome.position.index, &outcome.events));
                 events.wake_waiters(&outcome);
             }
             Err(Gap::Installed(index)) => events.record_gap(index),

@@ -6,27 +6,27 @@ use antfarm_scheduler::{AccessEvent, Event, RunOutcome, ScheduleEvent, Subjects}
 
 use crate::convert::ToApi;
 
-/// An event with its names resolved, so that it can be sent even after its graph or forager is removed.
-#[derive(Debug, PartialEq, Eq)]
-pub(crate) struct ResolvedEvent {
+/// An event with its names resolved.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct ResolvedEvent<'a> {
     /// The index of the log entry that caused the event.
     pub(crate) index: LogIndex,
     /// The id of the event's graph, if it has one.
-    pub(crate) graph: Option<Name>,
-    /// The node id, and whether the node is an array.
-    pub(super) node: Option<(Box<str>, bool)>,
-    pub(super) forager: Option<Name>,
-    pub(super) event: Event,
+    pub(crate) graph: Option<&'a str>,
+    pub(super) node: Option<&'a str>,
+    pub(super) is_array: bool,
+    pub(super) forager: Option<&'a str>,
+    pub(super) event: &'a Event,
     /// The name of the token whose request caused the event.
-    pub(super) by: Option<Name>,
+    pub(super) by: Option<&'a str>,
 }
 
-impl ResolvedEvent {
+impl<'a> ResolvedEvent<'a> {
     /// Resolves the event's names. Returns `None` for an `Event::Author`, or if the same log entry also removed the
     /// event's graph or forager.
-    pub(crate) fn new(subjects: &Subjects, index: LogIndex, event: &Event) -> Option<Self> {
+    pub(super) fn new(subjects: &'a Subjects, index: LogIndex, event: &'a Event, by: Option<&'a Name>) -> Option<Self> {
         let graph = |graph| Some(&subjects.graph(graph)?.graph().id);
-        let name = |forager| subjects.forager(forager).cloned();
+        let name = |forager| subjects.forager(forager);
         let (graph, node, forager) = match event {
             Event::Graph { graph: no, .. } => (Some(graph(*no)?), None, None),
             Event::GraphRemoved { id, .. } => (Some(id), None, None),
@@ -37,7 +37,7 @@ impl ResolvedEvent {
                 (Some(graph(attempts.instances.graph)?), Some(&attempts.instances), name(*forager))
             }
             Event::Forager { forager, .. } => (None, None, Some(name(*forager)?)),
-            Event::ForagerForgotten { name, .. } => (None, None, Some(name.clone())),
+            Event::ForagerForgotten { name, .. } => (None, None, Some(name)),
             Event::Tool { .. } | Event::Drill { .. } | Event::Access(_) => (None, None, None),
             Event::Schedule { change, .. } => (started_graph(change), None, None),
             Event::Author(_) => return None,
@@ -45,35 +45,26 @@ impl ResolvedEvent {
         let node = node.and_then(|instances| {
             let shape = subjects.graph(instances.graph)?;
             let node = shape.node(instances.node)?;
-            Some((node.id.into(), node.array.is_some() || shape.expands(instances.node)))
+            Some((node.id, node.array.is_some() || shape.expands(instances.node)))
         });
-        Some(Self { index, graph: graph.cloned(), node, forager, event: event.clone(), by: None })
-    }
-
-    pub(super) fn by(self, by: Option<Name>) -> Self {
-        Self { by, ..self }
+        let (node, is_array) = node.unzip();
+        let [graph, forager, by] = [graph, forager, by].map(|name| name.map(Name::as_str));
+        Some(Self { index, graph, node, is_array: is_array == Some(true), forager, event, by })
     }
 
     /// The event as one line of JSON.
     pub(crate) fn json(&self) -> String {
         let mut drill = String::new();
-        let by = self.by.as_ref().map(Name::as_str);
-        let event = antfarm_api::Event { index: self.index.0, change: self.change(&mut drill), by };
+        let event = antfarm_api::Event { index: self.index.0, change: self.change(&mut drill), by: self.by };
         serde_json::to_string(&event).expect("strings and numbers serialize to JSON")
     }
 
-    /// The event's size in memory, excluding shared names.
-    pub(super) fn bytes(&self) -> usize {
-        size_of::<Self>() + self.node.as_ref().map_or(0, |(node, _)| node.len())
-    }
-
     /// Builds the API's `Change`. `drill` is a buffer for a formatted drill id, which the result borrows.
-    fn change<'a>(&'a self, drill: &'a mut String) -> Change<'a> {
+    fn change(&self, drill: &'a mut String) -> Change<'a> {
         // The empty defaults are never used, because `new` resolved every name that this type of event needs.
-        let graph = self.graph.as_ref().map_or("", Name::as_str);
-        let (node, is_array) = self.node.as_ref().map_or(("", false), |(node, is_array)| (node, *is_array));
-        let forager = self.forager.as_ref().map(Name::as_str);
-        match &self.event {
+        let (graph, node) = (self.graph.unwrap_or_default(), self.node.unwrap_or_default());
+        let Self { is_array, forager, .. } = *self;
+        match self.event {
             Event::Graph { state, finished, .. } => Change::Graph { graph, state: state.to_api(), finished: *finished },
             Event::GraphRemoved { .. } => Change::GraphRemoved { graph },
             Event::Instances { instances, from, state, attempt } => Change::Node {

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use antfarm_model::LogIndex;
 use antfarm_replication::QueueLength;
 
-use super::document::ResolvedEvent;
+use super::entry::EntryEvents;
 
 /// Maximum number of buffered events. Beyond it, the oldest are evicted.
 const MAX_EVENTS: usize = 65_536;
@@ -27,7 +27,7 @@ pub(crate) struct Evicted {
 /// A reader's position in a [`Ring`].
 #[derive(Debug)]
 pub(super) struct Cursor {
-    /// The sequence number of the next event, counted from the start of the process.
+    /// The sequence number of the next entry, counted from the start of the process.
     next: u64,
     /// Events up to this log index are skipped.
     after: LogIndex,
@@ -35,9 +35,10 @@ pub(super) struct Cursor {
 
 /// The events of the most recent log entries.
 pub(super) struct Ring {
-    events: VecDeque<Arc<ResolvedEvent>>,
+    entries: VecDeque<Arc<EntryEvents>>,
+    events: usize,
     bytes: usize,
-    /// The sequence number of the first buffered event.
+    /// The sequence number of the first buffered entry.
     first: u64,
     /// Events up to this log index may be missing.
     floor: LogIndex,
@@ -45,37 +46,38 @@ pub(super) struct Ring {
 
 impl Ring {
     pub(super) fn new(floor: LogIndex) -> Self {
-        Self { events: VecDeque::new(), bytes: 0, first: 0, floor }
+        Self { entries: VecDeque::new(), events: 0, bytes: 0, first: 0, floor }
     }
 
     /// Returns an empty ring in which every existing cursor fails with `Evicted`.
     pub(super) fn emptied(&self, floor: LogIndex) -> Self {
-        Self { first: self.first + self.events.len() as u64 + 1, ..Self::new(floor) }
+        Self { first: self.first + self.entries.len() as u64 + 1, ..Self::new(floor) }
     }
 
-    /// Adds all events of an entry.
-    pub(super) fn push(&mut self, index: LogIndex, events: Vec<ResolvedEvent>) {
-        for event in events {
-            assert_eq!(event.index, index, "the events of one entry come together");
-            self.bytes += event.bytes();
-            self.events.push_back(Arc::new(event));
+    pub(super) fn push(&mut self, entry: EntryEvents) {
+        if entry.len() == 0 {
+            return;
         }
-        while self.events.len() > MAX_EVENTS || self.bytes > MAX_BYTES {
-            let Some(oldest) = self.events.pop_front() else { break };
+        self.events += entry.len();
+        self.bytes += entry.bytes();
+        self.entries.push_back(Arc::new(entry));
+        while self.events > MAX_EVENTS || self.bytes > MAX_BYTES {
+            let Some(oldest) = self.entries.pop_front() else { break };
+            self.events -= oldest.len();
             self.bytes -= oldest.bytes();
             self.first += 1;
             self.floor = oldest.index;
         }
     }
 
-    pub(super) fn all(&self) -> Vec<Arc<ResolvedEvent>> {
-        self.events.iter().cloned().collect()
+    pub(super) fn all(&self) -> Vec<Arc<EntryEvents>> {
+        self.entries.iter().cloned().collect()
     }
 
     /// The size of the buffer, in events and in bytes.
     pub(super) fn lengths(&self) -> [QueueLength; 2] {
         [
-            QueueLength { name: "events", length: self.events.len(), limit: MAX_EVENTS },
+            QueueLength { name: "events", length: self.events, limit: MAX_EVENTS },
             QueueLength { name: "bytes of events", length: self.bytes, limit: MAX_BYTES },
         ]
     }
@@ -85,23 +87,24 @@ impl Ring {
         if index < self.floor {
             return Err(self.evicted());
         }
-        let passed = self.events.partition_point(|event| event.index <= index);
+        let passed = self.entries.partition_point(|entry| entry.index <= index);
         Ok(Cursor { next: self.first + passed as u64, after: index })
     }
 
     /// Returns the next events, never splitting those of one log entry, and advances the cursor. The list is empty if
     /// there are none yet.
-    pub(super) fn read(&self, cursor: &mut Cursor) -> Result<Vec<Arc<ResolvedEvent>>, Evicted> {
+    pub(super) fn read(&self, cursor: &mut Cursor) -> Result<Vec<Arc<EntryEvents>>, Evicted> {
         let skipped = cursor.next.checked_sub(self.first).and_then(|skipped| usize::try_from(skipped).ok());
         let skipped = skipped.ok_or(self.evicted())?;
-        let mut read: Vec<Arc<ResolvedEvent>> = Vec::new();
-        for event in self.events.iter().skip(skipped) {
-            if read.len() >= READ_EVENTS && read.last().is_some_and(|last| last.index != event.index) {
+        let (mut read, mut events) = (Vec::new(), 0);
+        for entry in self.entries.iter().skip(skipped) {
+            if events >= READ_EVENTS {
                 break;
             }
             cursor.next += 1;
-            if event.index > cursor.after {
-                read.push(Arc::clone(event));
+            if entry.index > cursor.after {
+                events += entry.len();
+                read.push(Arc::clone(entry));
             }
         }
         Ok(read)
@@ -114,37 +117,30 @@ impl Ring {
 
 #[cfg(test)]
 mod tests {
-    use antfarm_model::ForagerNo;
-    use antfarm_scheduler::{Event, ForagerState};
+    use antfarm_model::{GraphNo, Name};
+    use antfarm_scheduler::{Event, Subjects};
 
     use super::*;
 
-    fn event(index: u64, node: &str) -> ResolvedEvent {
-        let event = Event::Forager { forager: ForagerNo(0), state: ForagerState::Ready };
-        ResolvedEvent {
-            index: LogIndex(index),
-            graph: None,
-            node: Some((node.into(), false)),
-            forager: None,
-            event,
-            by: None,
-        }
+    fn entry(index: u64, graphs: &[&str]) -> EntryEvents {
+        let removed = |id: &&str| Event::GraphRemoved { graph: GraphNo(1), id: Name::new(id).expect("a name") };
+        EntryEvents::new(&Subjects::default(), LogIndex(index), &graphs.iter().map(removed).collect::<Vec<_>>())
     }
 
-    fn texts(read: Result<Vec<Arc<ResolvedEvent>>, Evicted>) -> Vec<String> {
-        let node = |event: &Arc<ResolvedEvent>| event.node.as_ref().map(|(node, _)| node.to_string());
-        read.expect("nothing is gone").iter().filter_map(node).collect()
+    fn texts(read: Result<Vec<Arc<EntryEvents>>, Evicted>) -> Vec<String> {
+        let entries = read.expect("nothing is gone");
+        entries.iter().flat_map(|entry| entry.iter()).filter_map(|event| event.graph.map(str::to_owned)).collect()
     }
 
     #[test]
     fn a_reader_gets_only_events_after_its_position() {
         let mut ring = Ring::new(LogIndex(10));
-        ring.push(LogIndex(11), vec![event(11, "a"), event(11, "b")]);
-        ring.push(LogIndex(13), vec![event(13, "c")]);
+        ring.push(entry(11, &["a", "b"]));
+        ring.push(entry(13, &["c"]));
         let mut cursor = ring.after(LogIndex(11)).expect("it is kept");
         assert_eq!(texts(ring.read(&mut cursor)), ["c"]);
         assert!(texts(ring.read(&mut cursor)).is_empty());
-        ring.push(LogIndex(14), vec![event(14, "d")]);
+        ring.push(entry(14, &["d"]));
         assert_eq!(texts(ring.read(&mut cursor)), ["d"]);
     }
 
@@ -152,9 +148,9 @@ mod tests {
     fn a_reader_that_starts_at_a_future_log_index_gets_only_events_after_that_index() {
         let mut ring = Ring::new(LogIndex(10));
         let mut cursor = ring.after(LogIndex(12)).expect("it will come");
-        ring.push(LogIndex(12), vec![event(12, "known")]);
+        ring.push(entry(12, &["known"]));
         assert!(texts(ring.read(&mut cursor)).is_empty());
-        ring.push(LogIndex(13), vec![event(13, "new")]);
+        ring.push(entry(13, &["new"]));
         assert_eq!(texts(ring.read(&mut cursor)), ["new"]);
     }
 
@@ -170,24 +166,25 @@ mod tests {
         let mut ring = Ring::new(LogIndex(0));
         let mut slow = ring.after(LogIndex(0)).expect("it is kept");
         for index in 1..=MAX_EVENTS as u64 + 10 {
-            ring.push(LogIndex(index), vec![event(index, "x")]);
+            ring.push(entry(index, &["x"]));
         }
-        assert_eq!(ring.events.len(), MAX_EVENTS);
+        assert_eq!(ring.events, MAX_EVENTS);
         assert_eq!(ring.read(&mut slow), Err(Evicted { oldest: LogIndex(10) }));
-        for index in [70_000, 70_001] {
-            ring.push(LogIndex(index), vec![event(index, &"x".repeat(MAX_BYTES / 3 * 2))]);
-        }
-        assert_eq!(ring.events.len(), 1);
+        let id = Name::new(&"x".repeat(Name::MAX_LENGTH)).expect("a name");
+        let large = [Event::Author(Some(id.clone())), Event::GraphRemoved { graph: GraphNo(1), id }];
+        let large = |index| EntryEvents::new(&Subjects::default(), LogIndex(index), &large);
+        (70_000..70_000 + MAX_EVENTS as u64).for_each(|index| ring.push(large(index)));
+        assert_eq!(ring.events, MAX_BYTES / large(0).bytes());
     }
 
     #[test]
     fn a_read_never_splits_the_events_of_an_entry() {
         let mut ring = Ring::new(LogIndex(0));
         let many = READ_EVENTS + 100;
-        ring.push(LogIndex(1), (0..many).map(|_| event(1, "x")).collect());
-        ring.push(LogIndex(2), vec![event(2, "y")]);
+        ring.push(entry(1, &vec!["x"; many]));
+        ring.push(entry(2, &["y"]));
         let mut cursor = ring.after(LogIndex(0)).expect("it is kept");
-        assert_eq!(ring.read(&mut cursor).map(|read| read.len()), Ok(many));
+        assert_eq!(texts(ring.read(&mut cursor)).len(), many);
         assert_eq!(texts(ring.read(&mut cursor)), ["y"]);
     }
 

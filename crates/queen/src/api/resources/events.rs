@@ -18,7 +18,7 @@ use crate::api::Api;
 use crate::api::http::connections::{Busy, Connection};
 use crate::api::http::extract::Params;
 use crate::api::http::problem::{Kind, Problem};
-use crate::events::{EventReader, Evicted, ResolvedEvent};
+use crate::events::{EntryEvents, EventReader, Evicted};
 
 /// Interval between keep-alive messages on an idle stream. Each carries the stream's position.
 const KEEP_ALIVE_INTERVAL: Duration = Duration::from_secs(1);
@@ -147,17 +147,16 @@ impl EventStream {
 
 /// Formats events as server-sent events. Only the last event of a log entry carries the id, so a client that
 /// disconnects in the middle of an entry receives all of it again.
-fn format_events<'a>(events: impl Iterator<Item = &'a ResolvedEvent>, graph: Option<&str>) -> String {
-    let is_wanted = |event: &&ResolvedEvent| {
-        graph.is_none_or(|wanted| event.graph.as_ref().is_some_and(|id| id.as_str() == wanted))
-    };
+fn format_events<'a>(entries: impl Iterator<Item = &'a EntryEvents>, graph: Option<&str>) -> String {
     let mut text = String::new();
-    let mut events = events.filter(is_wanted).peekable();
-    while let Some(event) = events.next() {
-        if events.peek().is_none_or(|next| next.index != event.index) {
-            let _ = writeln!(text, "id: {}", event.index); // writing to a String cannot fail
+    for entry in entries {
+        let mut events = entry.iter().filter(|event| graph.is_none() || event.graph == graph).peekable();
+        while let Some(event) = events.next() {
+            if events.peek().is_none() {
+                let _ = writeln!(text, "id: {}", event.index); // writing to a String cannot fail
+            }
+            let _ = write!(text, "data: {}\n\n", event.json());
         }
-        let _ = write!(text, "data: {}\n\n", event.json());
     }
     text
 }
@@ -169,20 +168,24 @@ mod tests {
 
     use super::*;
 
-    /// A `GraphRemoved` event for `graph`, or else a `Tool` event.
-    fn event(index: u64, graph: Option<&str>) -> ResolvedEvent {
-        let name = |name| Name::new(name).expect("a name");
-        let event = match graph {
+    /// An entry with a `GraphRemoved` event for each graph, and a `Tool` event for each `None`.
+    fn entry(index: u64, graphs: &[Option<&str>]) -> EntryEvents {
+        let name = |name: &str| Name::new(name).expect("a name");
+        let events = graphs.iter().map(|graph| match graph {
             Some(id) => Event::GraphRemoved { graph: GraphNo(1), id: name(id) },
             None => Event::Tool { name: name("t") },
-        };
-        ResolvedEvent::new(&Subjects::default(), LogIndex(index), &event).expect("it has its own names")
+        });
+        EntryEvents::new(&Subjects::default(), LogIndex(index), &events.collect::<Vec<_>>())
+    }
+
+    fn json(entries: &[EntryEvents], at: usize) -> String {
+        entries.iter().flat_map(EntryEvents::iter).nth(at).expect("an event").json()
     }
 
     #[test]
     fn only_the_last_event_of_a_log_entry_carries_the_event_id() {
-        let events = [event(7, None), event(7, Some("g")), event(9, Some("h"))];
-        let [tool, g, h] = events.each_ref().map(ResolvedEvent::json);
+        let events = [entry(7, &[None, Some("g")]), entry(9, &[Some("h")])];
+        let [tool, g, h] = [0, 1, 2].map(|at| json(&events, at));
         assert_eq!(
             format_events(events.iter(), None),
             format!("data: {tool}\n\nid: 7\ndata: {g}\n\nid: 9\ndata: {h}\n\n")
@@ -192,8 +195,8 @@ mod tests {
 
     #[test]
     fn a_graph_filter_drops_events_that_are_not_about_that_graph() {
-        let events = [event(7, Some("g")), event(7, Some("h")), event(8, None)];
-        assert_eq!(format_events(events.iter(), Some("g")), format!("id: 7\ndata: {}\n\n", events[0].json()));
+        let events = [entry(7, &[Some("g"), Some("h")]), entry(8, &[None])];
+        assert_eq!(format_events(events.iter(), Some("g")), format!("id: 7\ndata: {}\n\n", json(&events, 0)));
         assert_eq!(format_events(events.iter(), Some("x")), "");
     }
 }

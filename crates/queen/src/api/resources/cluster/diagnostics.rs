@@ -23,7 +23,7 @@ pub(crate) async fn show(api: Api, _: NoQuery) -> Json<Diagnostics> {
     let buffered = api.shared.events.buffered();
     let events = api.shared.env.blocking(move || {
         let mut counts = [0; 2];
-        let latest = buffered.iter().rev().filter(|event| {
+        let latest = buffered.iter().flat_map(|entry| entry.iter()).rev().filter(|event| {
             let count = &mut counts[usize::from(event.graph.is_some())];
             *count += 1;
             *count <= MAX_EVENTS

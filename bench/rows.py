@@ -89,7 +89,7 @@ def latency(options: Namespace) -> dict[str, Row]:
 def throughput(options: Namespace) -> dict[str, Row]:
     requests = f"{schedule(options, 'requests', 10_000)} {DEV} --secure"
     batches = f"{schedule(options, 'batches', 10_000)} {DEV} --secure"
-    program, rate = f"program --runs 1 --tasks {scaled(options, 3000)}", "tasks_per_second.median"
+    program, rate = f"program --runs 1 --tasks {scaled(options, 20_000)}", "tasks_per_second.median"
     name, system = ("HyperQueue", "hyperqueue") if shutil.which("hq") else ("HyperQueue wheel", "hyperqueue_wheel")
     return {
         "requests": row("One-node graphs from 64 clients, with TLS (per second)", Figure(requests)),
@@ -105,12 +105,12 @@ def throughput(options: Namespace) -> dict[str, Row]:
         ),
         "chains": row(
             "Chains of ten, with TLS (nodes per second)",
-            Figure(f"{schedule(options, 'chains', 10_000)} --secure"),
-            {"without edges": Figure(f"{schedule(options, 'listed', 10_000)} --graphs 1 --secure")},
+            Figure(f"{schedule(options, 'chains', 10_000, runs=5)} --secure"),
+            {"without edges": Figure(f"{schedule(options, 'listed', 10_000, runs=5)} --graphs 1 --secure")},
         ),
         "guarded": row(
             "Guarded /bin/true, with TLS (per second)",
-            Figure(f"{schedule(options, 'guarded', 3000)} {DEV} --secure"),
+            Figure(f"{schedule(options, 'guarded', 20_000)} {DEV} --secure"),
             peers={
                 "bare loop": Figure(f"peers spawn {program}", rate),
                 name: Figure(f"peers {system} {program}", rate),
@@ -168,9 +168,9 @@ def with_etcd(title: str, arguments: str, path: str, options: Namespace) -> Row:
     return row(title, Figure(f"peers antfarm {arguments}", path), peers=peers)
 
 
-def schedule(options: Namespace, shape: str, nodes: int) -> str:
+def schedule(options: Namespace, shape: str, nodes: int, runs: int = 1) -> str:
     # Chains and listed graphs need a node count that they can divide.
-    return f"bench schedule --runs 1 --shape {shape} --nodes {scaled(options, nodes // 100) * 100}"
+    return f"bench schedule --runs {scaled(options, runs)} --shape {shape} --nodes {scaled(options, nodes // 100) * 100}"
 
 
 def scaled(options: Namespace, count: int) -> int:

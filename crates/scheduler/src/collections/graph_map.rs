@@ -115,6 +115,14 @@ impl<T: Clone> GraphMap<T> {
     /// `Ok` with the position of the block that starts at `first`, or `Err` with its insertion point.
     #[inline]
     fn place(&self, first: u64) -> Result<usize, usize> {
+        match self.blocks.back() {
+            Some((last, _)) if *last == first => Ok(self.blocks.len() - 1),
+            Some(_) | None => self.search(first),
+        }
+    }
+
+    #[inline(never)]
+    fn search(&self, first: u64) -> Result<usize, usize> {
         let without_gaps = || {
             let later = self.blocks.back()?.0.checked_sub(first)? / u64::from(BLOCK);
             (self.blocks.len() - 1).checked_sub(usize::try_from(later).ok()?)

@@ -101,6 +101,7 @@ impl Shape {
     }
 
     /// A node; `None` if there is no such number.
+    #[inline]
     pub fn node(&self, node: NodeNo) -> Option<NodeSpec<'_>> {
         let (part, row) = self.locate(node);
         (row < part.len()).then(|| NodeSpec::new(self, node))
@@ -117,7 +118,14 @@ impl Shape {
     }
 
     /// The part and the row of a node. The row is out of range if there is no such node.
+    #[inline]
     fn locate(&self, node: NodeNo) -> (&Part, usize) {
+        let row = node.0 as usize;
+        if row < self.root.len() { (&self.root, row) } else { self.locate_in_child(node) }
+    }
+
+    #[inline(never)]
+    fn locate_in_child(&self, node: NodeNo) -> (&Part, usize) {
         self.owner(node).map_or((&self.root, node.0 as usize), |child| (&child.part, child.part.row(node)))
     }
 

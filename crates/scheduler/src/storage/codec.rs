@@ -5,6 +5,7 @@
 
 mod buffers;
 mod frozen;
+mod long_list;
 mod released;
 #[expect(
     deprecated,

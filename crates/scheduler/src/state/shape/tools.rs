@@ -6,7 +6,7 @@ use std::sync::{Arc, LazyLock};
 use antfarm_model::{Backoff, CostClass, EffectClass, Manifest, Name, NodeNo, Resources, SHELL_TOOL, Span, ToolNo};
 use serde::{Deserialize, Serialize};
 
-use super::Shape;
+use super::{Kind, Shape};
 
 /// A tool's settings, copied at submission so that later changes to the manifest do not affect the graph.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -49,18 +49,24 @@ impl ToolUse {
 impl Shape {
     /// The settings of a node's tool, with the node's own classes. An approval or a sub-graph gets those of a pure tool
     /// that no forager has.
+    #[inline]
     pub fn tool(&self, node: NodeNo) -> &ToolUse {
+        let kind = self.kind(node);
+        match kind.tool {
+            Ok(tool) if !kind.run.has_classes() => &self.tools[tool as usize],
+            Ok(_) | Err(_) => self.derived_tool(kind),
+        }
+    }
+
+    #[inline(never)]
+    fn derived_tool(&self, kind: &Kind) -> &ToolUse {
         static NONE: LazyLock<ToolUse> = LazyLock::new(|| ToolUse {
             effects: EffectClass::Pure,
             retries: 0,
             ..ToolUse::new(ToolNo(u32::MAX), &Manifest::shell())
         });
-        let kind = self.kind(node);
         let Ok(tool) = kind.tool else { return &NONE };
         let used = &self.tools[tool as usize];
-        if !kind.run.has_classes() {
-            return used;
-        }
         let (class, effects) = (kind.run.cost_class.unwrap_or(used.class), kind.run.effects.unwrap_or(used.effects));
         &self.shell_variants[class.index() * EffectClass::ALL.len() + effects as usize]
     }

@@ -5,13 +5,14 @@ use serde::Serialize;
 
 use crate::storage::codec::buffers::Text;
 use crate::storage::codec::frozen::{Frozen, FrozenSlice, frozen};
+use crate::storage::codec::long_list::LongList;
 
 frozen! {
     struct GraphV1 for GraphDefinition {
         id: Name,
         on_failure: OnFailureV1,
         on_deadline: OnDeadlineV1,
-        nodes: Vec<NodeV1>,
+        nodes: LongList<NodeV1>,
     }
     apart max_parallel, bundle, on_cancel, result;
 }

@@ -170,7 +170,8 @@ def with_etcd(title: str, arguments: str, path: str, options: Namespace) -> Row:
 
 def schedule(options: Namespace, shape: str, nodes: int, runs: int = 1) -> str:
     # Chains and listed graphs need a node count that they can divide.
-    return f"bench schedule --runs {scaled(options, runs)} --shape {shape} --nodes {scaled(options, nodes // 100) * 100}"
+    count = scaled(options, nodes // 100) * 100
+    return f"bench schedule --runs {scaled(options, runs)} --shape {shape} --nodes {count}"
 
 
 def scaled(options: Namespace, count: int) -> int:

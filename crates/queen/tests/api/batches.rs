@@ -43,8 +43,8 @@ async fn a_batch_adds_its_new_graphs_in_order_and_locates_their_warnings() {
     cluster.client().cancel("z").await.expect("it runs");
     cluster.client().delete_graph("z").await.expect("it has ended");
     let SubmittedBatch { created, warnings, .. } = submit(&cluster, &graphs).await.expect("identical");
-    assert_eq!((created, warnings[0].path.as_str()), (0, "graphs[0].id"));
-    assert!(warnings[0].message.contains("ended and been removed"), "{warnings:?}");
+    assert_eq!((created, warnings[1].path.as_str()), (0, "graphs[0].id"));
+    assert!(warnings[1].message.contains("ended and been removed"), "{warnings:?}");
     assert_eq!(submit(&cluster, &[]).await.expect("empty").created, 0);
     assert_eq!(cluster.client().graph("shell").await.expect("it exists").state, "running");
 }

@@ -43,12 +43,12 @@ pub(crate) async fn submit(
     options.bundle = query.bundle.as_deref().map(query_digest).transpose()?;
     let graphs = api.with_reader(body, move |body, reader| read(body, reader, &options)).await?;
     let mut view = SubmittedBatch::default();
-    let warnings = |(index, graph)| {
-        let warnings = api.removal_warning(graph).map_or_else(|| api.warnings_about(graph), |removed| vec![removed]);
-        warnings.into_iter().map(move |warning| within(index, warning))
-    };
-    view.warnings = graphs.iter().enumerate().flat_map(warnings).take(MAX_FAULTS).map(warning_view).collect();
+    let warnings = |(index, graph)| api.warnings_about(graph).into_iter().map(move |warning| within(index, warning));
+    let warnings: Vec<_> = graphs.iter().enumerate().flat_map(warnings).take(MAX_FAULTS).collect();
+    let ids: Vec<_> = graphs.iter().map(|graph| graph.id.clone()).collect();
     view.created = api.commit_batch(graphs).await?;
+    let removals = ids.iter().enumerate().filter_map(|(index, id)| Some(within(index, api.removal_warning(id)?)));
+    view.warnings = warnings.into_iter().chain(removals).take(MAX_FAULTS).map(warning_view).collect();
     Ok((if view.created > 0 { StatusCode::CREATED } else { StatusCode::OK }, Json(view)))
 }
 
@@ -90,9 +90,8 @@ fn within(index: usize, Fault { path, message, .. }: Fault) -> Fault {
 }
 
 impl Api {
-    /// A warning if a removed graph has this id. The batch is refused unless they are identical.
-    fn removal_warning(&self, graph: &ParsedGraph) -> Option<Fault> {
-        let id = Name::new(&graph.id).ok()?;
+    fn removal_warning(&self, id: &str) -> Option<Fault> {
+        let id = Name::new(id).ok()?;
         let is_removed = self.shared.replica.read(|state| state.removed_graph(&id).is_some());
         is_removed.then(|| Fault { path: "id".to_owned(), position: None, message: REMOVED.to_owned() })
     }
@@ -139,7 +138,7 @@ impl Api {
             let differs = |(digest, bytes)| GraphSource::digest(&[bytes]) != Some(digest);
             stored.into_iter().map(|stored| stored.is_none_or(differs)).collect::<Vec<_>>()
         };
-        let is_new = self.run_with_parse_permit(compare).await?;
+        let is_new = self.shared.env.blocking(compare).await;
         Ok(graphs.iter().enumerate().filter(|(index, _)| is_new[*index]).collect())
     }
 }

@@ -292,3 +292,46 @@ async fn read_inventory(channel: &mut Channel<KeeperEvent>) -> Option<Inventory>
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use antfarm_env::SystemEnvironment;
+
+    use super::super::{KeeperClient, ResultLimit, WorkerLimits};
+    use super::*;
+
+    #[tokio::test]
+    async fn a_handover_without_programs_asks_for_a_receipt_after_its_last_request() {
+        let env = Env::new(SystemEnvironment::current());
+        let child = tokio::process::Command::new("sleep").arg("600").kill_on_drop(true).spawn().expect("it starts");
+        let pinned = process::PinnedProcess::open(child.id().expect("a pid")).expect("a pidfd").expect("it runs");
+        let (ours, theirs) = UnixStream::pair().expect("sockets");
+        let keeper = Handle::Process { pinned, child: None };
+        let connection = Connection { channel: Channel::open(&env, ours), keeper, inventory: Inventory::EMPTY };
+        let mut requests = Channel::<KeeperRequest>::open(&env, theirs);
+        let context = Context {
+            env,
+            keeper_kind: KeeperCommand { program: "/nowhere".into(), exit_with: None }.into(),
+            data: "/nowhere".into(),
+            hides_credentials: false,
+            cgroup: None,
+            worker_limits: WorkerLimits::default(),
+            result_bytes: ResultLimit::new(1),
+            events: tokio::sync::mpsc::channel(1).0,
+        };
+        let client = KeeperClient::open(context, Some(connection));
+        client.forget(Vec::new());
+        let reply = async {
+            let mut has_forgotten = false;
+            while let Some(next) = requests.next().await {
+                has_forgotten |= matches!(next, KeeperRequest::Forget { .. });
+                if let KeeperRequest::Log { request, .. } = next {
+                    requests.send(&KeeperEvent::Log { request, text: None }).expect("it is small");
+                    return has_forgotten;
+                }
+            }
+            false
+        };
+        assert!(tokio::join!(client.detach(), reply).1);
+    }
+}

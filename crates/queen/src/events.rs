@@ -203,9 +203,9 @@ mod tests {
     async fn a_scrape_waits_until_the_applied_entries_are_counted() {
         let events = Events::from(LogIndex(10));
         let mut counted = Box::pin(events.counted(LogIndex(12)));
-        events.publish(LogIndex(11), Vec::new());
+        events.publish(EntryEvents::new(&antfarm_scheduler::Subjects::default(), LogIndex(11), &[]));
         assert_eq!((&mut counted).now_or_never(), None);
-        events.publish(LogIndex(12), Vec::new());
+        events.publish(EntryEvents::new(&antfarm_scheduler::Subjects::default(), LogIndex(12), &[]));
         assert_eq!(counted.now_or_never(), Some(()));
     }
 

@@ -28,11 +28,13 @@ check() {
 
 # hang UNIT PREFIX: freezes the threads with such a name. The main thread, which feeds the watchdog, keeps running.
 hang() {
-  local frozen task
-  frozen=/sys/fs/cgroup$(property "$1" ControlGroup)/frozen
+  local frozen process task
+  process=/proc/$(property "$1" MainPID)
+  # A forager runs below its unit's cgroup, which has controllers and so cannot have a threaded child.
+  frozen=/sys/fs/cgroup$(sed -n 's/^0:://p' "$process/cgroup")/frozen
   mkdir "$frozen"
   echo threaded > "$frozen/cgroup.type"
-  for task in "/proc/$(property "$1" MainPID)"/task/*; do
+  for task in "$process"/task/*; do
     if grep -qs "^$2" "$task/comm"; then echo "${task##*/}" > "$frozen/cgroup.threads"; fi
   done
   echo 1 > "$frozen/cgroup.freeze"

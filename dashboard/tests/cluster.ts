@@ -7,7 +7,7 @@ import { tmpdir } from "node:os";
 import { resolve } from "node:path";
 import process from "node:process";
 import { promisify } from "node:util";
-import { test as base, expect, type Page } from "@playwright/test";
+import { test as base, expect, request, type Page } from "@playwright/test";
 import axe from "axe-core";
 
 const BINARY = resolve(process.env.ANTFARM_BIN ?? "../target/debug/antfarm");
@@ -41,6 +41,8 @@ export class Cluster {
   dashboard = "";
   /** If set, the only URL that commands and the page may use. */
   proxy?: string;
+  /** The error output of the latest `antfarm dev`, which reports each process that exits. */
+  private errors = "";
   private commands: ChildProcess[] = [];
   private child?: ChildProcess;
   private options: string[] = [];
@@ -72,30 +74,47 @@ export class Cluster {
     for (const command of this.commands) {
       if (command.kill("SIGINT") && command.kill("SIGTERM")) await once(command, "exit");
     }
-    await this.halt();
-    rmSync(this.dir, { recursive: true, force: true, maxRetries: 20 });
+    try {
+      await this.halt();
+    } finally {
+      rmSync(this.dir, { recursive: true, force: true, maxRetries: 20 });
+    }
   }
 
   /** Returns the error output if `antfarm dev` exits. */
   private async launch(): Promise<string | undefined> {
     const common = ["dev", "--json", "--dir", "farm", "--tools", "tools.toml", "--allow-shell"];
     const child = (this.child = spawn(BINARY, [...common, ...this.options], { cwd: this.dir }));
-    let [output, errors] = ["", ""];
+    let output = "";
+    this.errors = "";
     child.stdout.on("data", (chunk) => (output += chunk));
-    child.stderr.on("data", (chunk) => (errors += chunk));
+    child.stderr.on("data", (chunk) => (this.errors += chunk));
     await expect.poll(() => child.exitCode !== null || output.endsWith("}\n"), { intervals: [20] }).toBe(true);
-    if (child.exitCode !== null) return errors;
+    if (child.exitCode !== null) return this.errors;
     const { queens, foragers, dashboard, client_env } = JSON.parse(output);
     Object.assign(this, { queens, foragers, dashboard });
     this.env = { ANTFARM_SERVER: this.queens.map(({ http }) => http).join(), CLIENT_ENV: client_env ?? "/dev/null" };
     await expect.poll(() => this.run("tool", "show", "send").catch(String)).toContain("irrevocable");
+    await this.waitForQueens();
   }
 
+  /** Commands need only a majority, but a page loads from one queen, which may start later than the others. */
+  private async waitForQueens(): Promise<void> {
+    const client = await request.newContext({ ignoreHTTPSErrors: true });
+    for (const { http } of this.queens) {
+      const status = () => client.get(`${http}/readyz`).then((response) => response.status(), String);
+      await expect.poll(status, { intervals: [20] }).toBe(200);
+    }
+    await client.dispose();
+  }
+
+  /** Stops it, and fails if a queen has crashed, which its restart would hide. Tests kill queens with SIGKILL. */
   private async halt(): Promise<void> {
     if (this.child?.exitCode !== null) return;
     this.child.kill("SIGINT");
     this.child.kill("SIGTERM"); // the second signal skips the wait for running attempts
     await once(this.child, "exit");
+    expect(this.errors).not.toMatch(/queen-\d \(pid \d+\) (exited|was killed by signal (?!9;))/);
   }
 
   /** Runs an `antfarm` command, and returns what it prints. */

@@ -90,6 +90,7 @@ fn outputs_are_listed_and_downloaded_as_a_whole_or_by_path_through_any_queen() {
     assert_eq!(dev.command(&["node", "files", "g/make", "--json"]).run().json()["total_files"], 42);
     assert_mentions(&dev.command(&["node", "show", "g/make"]).run().exits(0), &["outputs", "42 files"]);
 
+    dev.wait_for_queens();
     let download = |queen: u16, node: &str, dir: &str, paths: &[&str]| {
         let (server, dir) = (format!("http://{}", dev.ports.http(queen)), path(&files, dir));
         dev.command(&[&["node", "download", node, "--server", &server, "--json", "--to", &dir], paths].concat()).run()

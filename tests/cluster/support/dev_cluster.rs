@@ -90,7 +90,15 @@ impl Dev {
             ensure!(foragers.filter(|forager| forager["state"] == "ready").count() == 3, "{listed}");
             Ok(())
         });
+        dev.wait_for_queens();
         dev
+    }
+
+    /// Waits until all three queens listen. A successful command proves this only for the queen that it reached.
+    pub(crate) fn wait_for_queens(&self) {
+        for queen in 1..=3 {
+            self.wait_for_log(&format!("queen-{queen}"), "queen started", 1);
+        }
     }
 
     /// Waits until a daemon has logged `text` at least `times` times.

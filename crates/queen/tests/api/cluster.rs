@@ -10,7 +10,8 @@ use antfarm_model::document::ManifestDocument;
 use antfarm_model::{CostClass, FeatureLevel, Manifest, Name, TokenHash};
 use antfarm_queen::{Queen, QueenConfig, QueenHandle, QueenOptions};
 use antfarm_replication::SystemRuntime;
-use antfarm_storage::{MemoryDisk, MemoryEngine};
+use antfarm_replication::offline::{NewCluster, Store};
+use antfarm_storage::{MemoryDisk, MemoryEngine, SnapshotFiles};
 use antfarm_store::MemoryBackend;
 use tokio::time::Instant;
 
@@ -273,6 +274,29 @@ impl Cluster {
         for id in all {
             self.start_with_level(id, levels[id - 1]).await;
         }
+    }
+
+    /// Restores the leader's data on all queens, and starts them without waiting for a leader.
+    pub(crate) async fn restore(&mut self) {
+        let (all, leader) = (1..=self.queens.len(), self.leader().await);
+        for id in all.clone() {
+            self.stop(id).await;
+        }
+        let source = self.offline_store(leader);
+        for id in all {
+            (self.engines[id - 1], self.disks[id - 1]) = (Arc::new(MemoryEngine::new()), Arc::new(MemoryDisk::new()));
+            let config = self.configs[id - 1].0.replica();
+            let (name, member, voters) = (config.cluster, config.member, config.initial_members);
+            let cluster = NewCluster { name, member, voters, fence_above: 0 };
+            let state = source.read().expect("it is intact").state;
+            self.offline_store(id).restore(state, &cluster, &self.env).await.expect("it is empty");
+            self.start(id).await;
+        }
+    }
+
+    fn offline_store(&self, id: usize) -> Store {
+        let files = SnapshotFiles::open(self.disks[id - 1].clone(), &self.configs[id - 1].0.data_dir.join("snapshots"));
+        Store::new(self.engines[id - 1].clone(), files.expect("the disk works"))
     }
 
     /// Submits a graph with one `echo` node, `a`. It stays ready until a test registers a forager.

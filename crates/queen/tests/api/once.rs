@@ -8,6 +8,7 @@ use antfarm_client::{Answer, Ask, Client};
 use antfarm_env::Net;
 use antfarm_model::{FeatureLevel, TokenRole};
 use axum::http::Method;
+use futures_util::future::join_all;
 use serde_json::{Value, json};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::time::sleep;
@@ -180,4 +181,23 @@ async fn below_feature_level_3_plain_idempotency_keys_are_ignored_and_keys_with_
     let response = raw(&cluster, 1, "DELETE /v1/tools/pay", "idempotency-key: antfarm.1.x\r\n").await;
     assert!(response.starts_with("HTTP/1.1 410"), "{response}");
     assert_eq!(get(&client, "/v1/tools/pay").await["effects"], "guarded");
+}
+
+#[tokio::test(start_paused = true)]
+async fn requests_that_wait_for_the_first_leader_of_a_restored_cluster_succeed() {
+    for queens in [3, 1] {
+        let mut cluster = Cluster::of(queens, &[]).await;
+        cluster.submit("g").await;
+        cluster.restore().await;
+        let put = Ask::change(Method::PUT, "/v1/tools/pay").with_body(r#"{"cost_class": "io"}"#, "application/json");
+        let review = Ask::read("/v1/cluster/restore");
+        let through = async |queen| {
+            let client = cluster.client_of(&[queen]);
+            let without_key = raw(&cluster, queen, "POST /v1/graphs/g/cancel", "");
+            let (put, review, cancel) = tokio::join!(status(&client, &put), status(&client, &review), without_key);
+            assert_eq!((put, review), (Ok(200), Ok(200)), "queen {queen} of {queens}");
+            assert!(cancel.starts_with("HTTP/1.1 200"), "queen {queen} of {queens}: {cancel}");
+        };
+        join_all((1..=queens).map(through)).await;
+    }
 }

@@ -8,6 +8,7 @@ use antfarm_api::{Operation, RequestKey, headers};
 use antfarm_model::MemberId;
 use antfarm_planted::{Bug, planted};
 use antfarm_replication::Leadership;
+use antfarm_scheduler::State;
 use axum::body::Body;
 use axum::extract::{Query, Request};
 use axum::http::request::Parts;
@@ -207,7 +208,7 @@ impl Api {
         if planted(Bug::LocalReads) {
             return true;
         }
-        if self.awaits_initial_level() {
+        if self.awaits_first_entry() {
             return false;
         }
         let acked = self.shared.replica.quorum_acked();
@@ -226,11 +227,13 @@ impl Api {
         }
     }
 
-    /// Whether this is a new cluster's leader that has yet to commit the initial feature level. Until then, handlers
-    /// would refuse newer features and ignore idempotency keys.
-    fn awaits_initial_level(&self) -> bool {
+    /// Whether this leader has yet to commit the initial feature level of a new cluster, or to activate a restored one.
+    /// Without the level, handlers would refuse newer features and ignore idempotency keys. Before the activation, they
+    /// would return positions that it invalidates.
+    fn awaits_first_entry(&self) -> bool {
+        let replica = &self.shared.replica;
         let is_established = self.shared.liveness.read().is_ok_and(|published| published.is_some());
-        !is_established && self.shared.replica.pending_initial_level().is_some()
+        !is_established && (replica.pending_initial_level().is_some() || replica.read(State::awaits_activation))
     }
 
     /// Whether this leader has applied every token revocation of earlier leaders. Always true with authentication off.

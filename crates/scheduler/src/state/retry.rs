@@ -73,7 +73,11 @@ impl GraphRecord {
                 one.is_done() || (one.state == InstanceState::Skipped && is_intended)
             };
             let is_complete = self.distinct_instances(node).all(is_done);
-            let reruns = all || follows_rerun || !is_complete;
+            // A halt can overtake an `if`. The skipped node has then passed on a failure, which the retry clears.
+            // Graphs of feature level 2 have no guards, so all releases plan them alike.
+            let passed_failure =
+                shape.has_guards(node) && self.gates.get(node.0 as usize).is_some_and(|gate| !gate.failures.is_empty());
+            let reruns = all || follows_rerun || !is_complete || passed_failure;
             for successor in shape.successors(node) {
                 let next = &mut inherited[row(successor.node)];
                 next.requested |= requested || around_from.is_some();

@@ -5,6 +5,7 @@ mod child_order;
 mod cleanup;
 mod conditions;
 mod optional;
+mod retries;
 mod sub_graphs;
 
 use antfarm_model::{FeatureLevel, Span};

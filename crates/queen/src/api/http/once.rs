@@ -136,6 +136,7 @@ impl Call {
             return Ok(earlier);
         }
         let error = match response.extensions().get::<Problem>() {
+            None if planted(Bug::AckBeforeCommit) && self.operation == Operation::SubmitGraph => return Ok(response),
             None if response.status().is_success() => None,
             Some(problem) if problem.kind.is_conclusive() && !planted(Bug::RefusalsNotRemembered) => {
                 let detail = &problem.detail[..problem.detail.floor_char_boundary(RequestError::MAX_DETAIL_BYTES)];

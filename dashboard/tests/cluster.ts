@@ -90,7 +90,10 @@ export class Cluster {
     child.stdout.on("data", (chunk) => (output += chunk));
     child.stderr.on("data", (chunk) => (this.errors += chunk));
     await expect.poll(() => child.exitCode !== null || output.endsWith("}\n"), { intervals: [20] }).toBe(true);
-    if (child.exitCode !== null) return this.errors;
+    if (child.exitCode !== null) {
+      this.child = undefined;
+      return this.errors;
+    }
     const { queens, foragers, dashboard, client_env } = JSON.parse(output);
     Object.assign(this, { queens, foragers, dashboard });
     this.env = { ANTFARM_SERVER: this.queens.map(({ http }) => http).join(), CLIENT_ENV: client_env ?? "/dev/null" };
@@ -108,12 +111,15 @@ export class Cluster {
     await client.dispose();
   }
 
-  /** Stops it, and fails if a queen has crashed, which its restart would hide. Tests kill queens with SIGKILL. */
+  /** Stops it, and fails if it has stopped by itself or has restarted a crashed queen. Tests kill queens with SIGKILL. */
   private async halt(): Promise<void> {
-    if (this.child?.exitCode !== null) return;
-    this.child.kill("SIGINT");
-    this.child.kill("SIGTERM"); // the second signal skips the wait for running attempts
-    await once(this.child, "exit");
+    const child = this.child;
+    this.child = undefined;
+    if (!child) return;
+    expect(child.exitCode ?? child.signalCode, `antfarm dev has exited:\n${this.errors}`).toBeNull();
+    child.kill("SIGINT");
+    child.kill("SIGTERM"); // the second signal skips the wait for running attempts
+    await once(child, "exit");
     expect(this.errors).not.toMatch(/queen-\d \(pid \d+\) (exited|was killed by signal (?!9;))/);
   }
 

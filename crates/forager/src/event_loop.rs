@@ -311,7 +311,7 @@ impl EventLoop {
         } else if let Extension::Resources(request) = extension {
             attempts.add_request(request);
         } else if let Extension::NeedsSlot(marked) = extension {
-            attempts.require_slots(marked.attempts);
+            attempts.require_slots(marked);
         } else if let Extension::BundleChunk(chunk) = extension {
             exchange.chunk_received(chunk);
         } else if let Extension::InputsPage(page) = extension {

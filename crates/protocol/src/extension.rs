@@ -110,11 +110,13 @@ pub enum Extension {
     NeedsSlot(NeedsSlot),
 }
 
-/// Attempts that a forager may accept only when they start. The leader sends it before each of their assignments.
+/// Attempts that a forager may accept only once they have a slot. The leader sends it before each of their assignments.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NeedsSlot {
     /// At most [`NeedsSlot::MAX_ATTEMPTS`] attempts.
     pub attempts: Vec<AttemptRef>,
+    /// Whether they count against a rate limit, and so may be accepted only after their programs have started.
+    pub has_rate: bool,
 }
 
 impl NeedsSlot {
@@ -369,7 +371,7 @@ pub(crate) mod tests {
     use super::*;
 
     pub(crate) const GOLDEN: [&str; 12] = [
-        r#"{"type":"task.needs_slot","attempts":[{"graph":1,"node":2,"index":0,"fence":77}]}"#,
+        r#"{"type":"task.needs_slot","attempts":[{"graph":1,"node":2,"index":0,"fence":77}],"has_rate":true}"#,
         r#"{"type":"task.keys","keys":[{"attempt":{"graph":1,"node":2,"index":0,"fence":77},"key":"g@1/send/9f2c-0"}]}"#,
         r#"{"type":"task.masked_result","attempt":{"graph":1,"node":2,"index":0,"fence":77},"result":{"key":"***"}}"#,
         r#"{"type":"forager.prefetch","depth":64,"tools":["echo"]}"#,

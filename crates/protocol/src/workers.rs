@@ -31,7 +31,7 @@ impl WorkerReport {
     }
 }
 
-/// An accepted attempt that a worker delays.
+/// An attempt that a worker delays.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct WaitingAttempt {
     /// The attempt.
@@ -40,7 +40,7 @@ pub struct WaitingAttempt {
     pub cause: WorkerWait,
 }
 
-/// What an accepted attempt waits for.
+/// What an attempt waits for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum WorkerWait {

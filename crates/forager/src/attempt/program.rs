@@ -44,7 +44,7 @@ pub(crate) struct StartOptions {
     /// change; `KeeperRequest::StartWithMasking` carries it.
     #[serde(skip)]
     pub(crate) on_masked: OnMasked,
-    /// The attempt's resources, if it has a request. `KeeperRequest::StartAllocated` carries them.
+    /// The attempt's resources, if it has a request. `KeeperRequest::StartLimited` carries them.
     #[serde(skip)]
     pub(crate) allocation: Option<Box<Allocation>>,
     /// Set if the attempt runs in a persistent worker. `KeeperRequest::StartPersistent` carries it.
@@ -53,6 +53,10 @@ pub(crate) struct StartOptions {
     /// How long the attempt may wait in the keeper for a slot, unless it has one. `KeeperRequest::StartQueued` carries it.
     #[serde(skip)]
     pub(crate) slot_wait: Option<Duration>,
+    /// Whether the start counts against a rate limit, and so is reported at once. `KeeperRequest::StartLimited` and
+    /// `KeeperRequest::StartPersistent` carry it.
+    #[serde(skip)]
+    pub(crate) has_rate: bool,
 }
 
 /// How to interpret a program's exit. The keeper stores these rules, so that they still apply after the forager

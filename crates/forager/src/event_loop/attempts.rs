@@ -206,8 +206,13 @@ impl Attempts {
         if let Some(outputs) = outputs.clone() {
             self.recorder.append(&Record::Outputs { attempt: assign.attempt, outputs })?;
         }
-        self.pending_launches.push(assign.attempt);
+        let attempt = assign.attempt;
+        let awaits_start = self.announced.has_rate(&attempt) && self.tools.is_program(&assign.work);
+        self.pending_launches.push(attempt);
         self.table.add_running(assign, outputs, mark, began);
+        if awaits_start && let AttemptState::Running(running) = self.table.state_of(&attempt) {
+            running.awaits_start = true;
+        }
         Ok(())
     }
 
@@ -228,7 +233,7 @@ impl Attempts {
     pub(super) fn launch(&mut self) -> bool {
         let mut has_requeued = false;
         for attempt in std::mem::take(&mut self.pending_launches) {
-            let Some(&Running { assign: Some(ref assign), mark, ref outputs, slot_wait, .. }) =
+            let Some(&Running { assign: Some(ref assign), mark, ref outputs, slot_wait, awaits_start, .. }) =
                 self.table.find(&attempt)
             else {
                 continue;
@@ -262,9 +267,10 @@ impl Attempts {
                 outputs,
                 allocation,
                 slot_wait,
+                has_rate: awaits_start,
             };
             self.table.launched(&attempt, self.runner.start(tool, job));
-            self.accepted.push(attempt);
+            self.accepted.extend((!awaits_start).then_some(attempt));
         }
         has_requeued
     }
@@ -285,7 +291,16 @@ impl Attempts {
         }
     }
 
+    fn accept_if_awaited(&mut self, attempt: AttemptRef) {
+        if let AttemptState::Running(running) = self.table.state_of(&attempt)
+            && std::mem::take(&mut running.awaits_start)
+        {
+            self.accepted.push(attempt);
+        }
+    }
+
     pub(super) fn process_started(&mut self, attempt: AttemptRef, process: ProcessMark) -> Result<(), StorageError> {
+        self.accept_if_awaited(attempt);
         if self.table.set_process(&attempt, process) {
             self.recorder.append(&Record::Process { attempt, process })?;
         }
@@ -348,6 +363,7 @@ impl Attempts {
         usage: Option<ResourceUsage>,
         cluster: &mut Cluster,
     ) -> Result<(), StorageError> {
+        self.accept_if_awaited(attempt);
         self.allocations.release(&attempt);
         if matches!(end, End::Finished(Outcome::Failed { kind: FailureKind::NotStarted, .. })) {
             self.files.not_started(&attempt);

@@ -199,6 +199,9 @@ impl Cluster {
     /// Sends a hello, which identifies the forager and lists its attempts.
     pub(super) fn send_hello(&mut self, session: SessionNo, table: &AttemptTable, draining: bool) {
         let Self { config, identity, .. } = &*self;
+        let launched = |awaits_start| {
+            table.running().filter(move |(_, it)| it.awaits_start == awaits_start).map(|(attempt, _)| *attempt)
+        };
         let hello = Hello {
             cluster: config.cluster_id.clone().or_else(|| self.binding.cluster_name()),
             name: config.name.clone(),
@@ -212,8 +215,8 @@ impl Cluster {
             prefetch: config.prefetch,
             tools: self.tools.clone(),
             draining,
-            running: table.running().map(|(attempt, _)| *attempt).collect(),
-            unstarted: table.queued_and_staged().collect(),
+            running: launched(false).collect(),
+            unstarted: table.queued_and_staged().chain(launched(true)).collect(),
             ended: table.ended().map(Report::attempt).collect(),
         };
         self.sessions.record_hello(session, self.env.boot_time());

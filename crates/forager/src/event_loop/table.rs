@@ -60,6 +60,9 @@ pub(super) struct Running {
     pub(super) upload: Option<Box<Upload>>,
     /// How long the attempt may wait in the keeper, if it is launched ahead of a free slot.
     pub(super) slot_wait: Option<Duration>,
+    /// Whether the attempt is reported as unstarted until the keeper reports its start. A rate limit counts from the
+    /// reported start, which therefore must not precede the real one.
+    pub(super) awaits_start: bool,
     class: CostClass,
     process: Option<ProcessMark>,
     run: Option<Run>,
@@ -95,6 +98,7 @@ impl Running {
             outputs,
             upload,
             slot_wait: None,
+            awaits_start: false,
             class,
             process,
             run,

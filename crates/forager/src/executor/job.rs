@@ -32,6 +32,8 @@ pub(crate) struct Job {
     pub(crate) allocation: Option<Box<Allocation>>,
     /// How long a persistent attempt may wait in the keeper for a slot. `None` if it has one.
     pub(crate) slot_wait: Option<Duration>,
+    /// Whether the attempt counts against a rate limit.
+    pub(crate) has_rate: bool,
 }
 
 /// The context that all attempts of a forager share.

@@ -91,6 +91,7 @@ pub(crate) fn prepare(
         options.cwd = Some(directory.clone());
     }
     options.slot_wait = job.slot_wait;
+    options.has_rate = job.has_rate;
     options.allocation.clone_from(&job.allocation);
     Ok((start, options))
 }

@@ -52,7 +52,7 @@ fn fuzz<T: Serialize + DeserializeOwned + PartialEq + Debug>(name: &'static str,
 fn fuzzed_keeper_requests_are_refused_or_round_trip() {
     fuzz::<KeeperRequest>(
         "keeper_requests",
-        &[&golden::REQUESTS[..], &golden::WORKER_REQUESTS, &[golden::START_WITH_OPTIONS, golden::START_ALLOCATED]]
+        &[&golden::REQUESTS[..], &golden::WORKER_REQUESTS, &[golden::START_WITH_OPTIONS, golden::START_LIMITED]]
             .concat(),
     );
 }

@@ -69,13 +69,14 @@ pub(crate) enum KeeperRequest {
     StartWithOptions { start: Start, grace_ms: u64, options: StartOptions },
     /// Starts a program with options, including [`StartOptions::on_masked`]. Needs keeper protocol level 3.
     StartWithMasking { start: Start, grace_ms: u64, options: StartOptions, on_masked: OnMasked },
-    /// Starts a program with options, including [`StartOptions::allocation`]. Needs keeper protocol level 4.
-    StartAllocated {
+    /// Starts a program that has a request or a rate limit. Needs keeper protocol level 4.
+    StartLimited {
         start: Start,
         grace_ms: u64,
         options: StartOptions,
         on_masked: OnMasked,
-        allocation: Box<Allocation>,
+        allocation: Option<Box<Allocation>>,
+        has_rate: bool,
     },
     /// Sets the bounds on workers. It precedes any `StartPersistent` or `StartQueued`. Needs keeper protocol level 5.
     WorkerLimits(WorkerLimits),
@@ -87,6 +88,7 @@ pub(crate) enum KeeperRequest {
         on_masked: OnMasked,
         allocation: Option<Box<Allocation>>,
         worker: Box<WorkerCall>,
+        has_rate: bool,
     },
     /// Runs an attempt once a slot is free, if that happens within `wait`. Needs keeper protocol level 5.
     StartQueued {
@@ -110,7 +112,7 @@ pub(crate) enum KeeperEvent {
         /// The last lease deadlines that the keeper received.
         lease: Deadlines,
     },
-    /// A program has started.
+    /// A program has started. For a persistent attempt with a rate limit, its worker has also been sent the request.
     Started {
         attempt: AttemptRef,
         /// The program's process, which leads a process group.
@@ -196,6 +198,8 @@ pub(crate) enum SentryRequest {
     Group(AttemptGroup),
     /// Sets the base environment of all later programs.
     Environment(Environment),
+    /// Makes the sentry report the `Start` that follows without delay.
+    ReportStart,
 }
 
 /// A message from a sentry to its keeper.
@@ -290,6 +294,7 @@ mod tests {
             allocation: None,
             worker: None,
             slot_wait: None,
+            has_rate: false,
         };
         check(
             &[KeeperRequest::StartWithMasking {
@@ -300,14 +305,15 @@ mod tests {
             }],
             &["20000000010b010203040a01010161010162016301640b0c01022f770101620201040101"],
         );
-        let allocated = KeeperRequest::StartAllocated {
+        let allocated = KeeperRequest::StartLimited {
             start: start.clone(),
             grace_ms: 12,
             options: options.clone(),
             on_masked: OnMasked::Fail,
-            allocation: Box::new(allocation()),
+            allocation: Some(Box::new(allocation())),
+            has_rate: true,
         };
-        check(&[allocated], &[golden::START_ALLOCATED]);
+        check(&[allocated], &[golden::START_LIMITED]);
         check(
             &[KeeperRequest::StartWithOptions { start: start.clone(), grace_ms: 12, options }],
             &[golden::START_WITH_OPTIONS],
@@ -386,8 +392,15 @@ mod tests {
             worker: None,
             wait: Duration::new(2, 3),
         };
-        let start =
-            KeeperRequest::StartPersistent { start, grace_ms: 12, options, on_masked, allocation: None, worker };
+        let start = KeeperRequest::StartPersistent {
+            start,
+            grace_ms: 12,
+            options,
+            on_masked,
+            allocation: None,
+            worker,
+            has_rate: true,
+        };
         check(&[KeeperRequest::WorkerLimits(limits), start, queued], &golden::WORKER_REQUESTS);
         let error = WorkerEnd::Error { message: "m".into(), status: 3, retry: true };
         let ends = [WorkerEnd::Result, error, WorkerEnd::Unanswered("m".into())].map(Exit::Worker);
@@ -432,16 +445,16 @@ pub(super) mod golden {
     pub(in crate::keeper) const START_WITH_OPTIONS: &str =
         "1f000000010a010203040a01010161010162016301640b0c01022f7701016202010401";
 
-    pub(in crate::keeper) const START_ALLOCATED: &str =
-        "30000000010c010203040a01010161010162016301640b0c01022f7701016202010401010105010601013001016e070101022f63";
+    pub(in crate::keeper) const START_LIMITED: &str =
+        "32000000010c010203040a01010161010162016301640b0c01022f770101620201040101010105010601013001016e070101022f6301";
 
     pub(in crate::keeper) const RESOURCE_EVENTS: [&str; 2] =
         ["16000000010d010203040105010601013001016e070101022f63", "07000000010e0102040103"];
 
     pub(in crate::keeper) const WORKER_REQUESTS: [&str; 3] = [
         "0b000000010d010203010401016e07",
-        "4d000000010e010203040a01010161010162016301640b0c000000000001000001\
-         1111111111111111111111111111111111111111111111111111111111111111022f61010165016601022f640101016f",
+        "4e000000010e010203040a01010161010162016301640b0c000000000001000001\
+         1111111111111111111111111111111111111111111111111111111111111111022f61010165016601022f640101016f01",
         "1d000000010f010203040a01010161010162016301640b0c000000000001000203",
     ];
 

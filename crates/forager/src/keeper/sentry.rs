@@ -57,7 +57,7 @@ pub fn run_sentry() -> io::Result<()> {
     // The loop ends when the keeper exits or closes the connection.
     while let Some((program, guarded, deadlines)) = next(&mut control, &mut frames, &mut spawner)? {
         // A program starts in its parent's cgroup, so the sentry enters the attempt's group for the start.
-        let group = program.group.clone();
+        let (group, reports_start) = (program.group.clone(), program.reports_start);
         let home = group.as_ref().map(AttemptGroup::enter).transpose().map_err(|error| error.to_string());
         let began = SystemClocks::boot_time();
         let stopped = began >= deadlines.stop_at;
@@ -74,7 +74,7 @@ pub fn run_sentry() -> io::Result<()> {
                 let (control, frames, timer) = (&mut control, &mut frames, &timer);
                 let suspension = Suspension::since(SystemClocks::boot_time(), SystemClocks::monotonic());
                 let is_start_reported = false;
-                Supervisor {
+                let mut supervisor = Supervisor {
                     control,
                     frames,
                     program,
@@ -84,8 +84,11 @@ pub fn run_sentry() -> io::Result<()> {
                     is_start_reported,
                     stopped,
                     suspension,
+                };
+                if reports_start {
+                    supervisor.report_start();
                 }
-                .run(group.as_ref(), began)
+                supervisor.run(group.as_ref(), began)
             }
             Err(message) => SentryEvent::Ended { exit: Exit::NotStarted(message), stopped },
         };
@@ -109,15 +112,17 @@ fn next(
     frames: &mut FrameBuffer,
     spawner: &mut Spawner,
 ) -> io::Result<Option<(Program, bool, Deadlines)>> {
-    let mut group = None;
+    let (mut group, mut reports_start) = (None, false);
     loop {
         match frames.next().map_err(io::Error::other)? {
             Some(SentryRequest::Start { command, environment, dir, input, guarded, deadlines }) => {
                 let pipes = control.descriptors().ok_or(io::ErrorKind::InvalidData)?;
-                return Ok(Some((Program { command, environment, dir, input, pipes, group }, guarded, deadlines)));
+                let program = Program { command, environment, dir, input, pipes, group, reports_start };
+                return Ok(Some((program, guarded, deadlines)));
             }
             Some(SentryRequest::Deadlines(_)) => {}
             Some(SentryRequest::Group(next)) => group = Some(next),
+            Some(SentryRequest::ReportStart) => reports_start = true,
             Some(SentryRequest::Environment(base)) => spawner.set_base_environment(base),
             None => {
                 // A blocking read would also wake up when the keeper reads the last report.
@@ -241,7 +246,13 @@ impl Supervisor<'_> {
                     self.deadlines = if self.stopped { self.deadlines.earliest(deadlines) } else { deadlines }
                 }
                 Ok(
-                    Some(SentryRequest::Start { .. } | SentryRequest::Group(_) | SentryRequest::Environment(_)) | None,
+                    Some(
+                        SentryRequest::Start { .. }
+                        | SentryRequest::Group(_)
+                        | SentryRequest::Environment(_)
+                        | SentryRequest::ReportStart,
+                    )
+                    | None,
                 ) => return,
                 Err(_) => return self.deadlines = Deadlines::PAST,
             }

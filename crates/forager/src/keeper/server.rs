@@ -231,15 +231,15 @@ impl Server {
                 self.start(start, StartOptions { on_masked, ..options }, Span(grace_ms));
             }
             KeeperRequest::WorkerLimits(limits) => self.pool.set_limits(limits),
-            KeeperRequest::StartPersistent { start, grace_ms, options, on_masked, allocation, worker } => {
-                let options = StartOptions { on_masked, allocation, worker: Some(worker), ..options };
+            KeeperRequest::StartPersistent { start, grace_ms, options, on_masked, allocation, worker, has_rate } => {
+                let options = StartOptions { on_masked, allocation, worker: Some(worker), has_rate, ..options };
                 self.start(start, options, Span(grace_ms));
             }
             KeeperRequest::StartQueued { start, grace_ms, options, on_masked, worker, wait } => {
                 self.start(start, StartOptions { on_masked, worker, slot_wait: Some(wait), ..options }, Span(grace_ms));
             }
-            KeeperRequest::StartAllocated { start, grace_ms, options, on_masked, allocation } => {
-                self.start(start, StartOptions { on_masked, allocation: Some(allocation), ..options }, Span(grace_ms));
+            KeeperRequest::StartLimited { start, grace_ms, options, on_masked, allocation, has_rate } => {
+                self.start(start, StartOptions { on_masked, allocation, has_rate, ..options }, Span(grace_ms));
             }
             KeeperRequest::Stop { attempt, grace_ms, cause } => {
                 let deadlines = Deadlines::within(Duration::from_millis(grace_ms), self.env.boot_time());
@@ -377,16 +377,23 @@ impl Server {
     fn report(&mut self, attempt: AttemptRef, report: Report) {
         match report {
             Report::Started(program) => {
-                if !self.pool.started(attempt, program) {
+                if self.pool.started(attempt, program) {
+                    self.report_worker_process(attempt);
+                } else {
                     self.started(attempt, program);
                 }
             }
             Report::Ended(ended) => self.ended(attempt, ended),
-            Report::Worker(event) => {
-                if let Some((attempt, ended)) = self.pool.handle(attempt, event, self.env.boot_time()) {
-                    self.ended(attempt, ended);
-                }
-            }
+            Report::Worker(event) => match self.pool.handle(attempt, event, self.env.boot_time()) {
+                Some((attempt, ended)) => self.ended(attempt, ended),
+                None => self.report_worker_process(attempt),
+            },
+        }
+    }
+
+    fn report_worker_process(&mut self, worker: AttemptRef) {
+        if let Some((attempt, program)) = self.pool.take_process_report(worker, self.env.boot_time()) {
+            self.started(attempt, program);
         }
     }
 

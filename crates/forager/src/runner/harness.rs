@@ -101,6 +101,7 @@ impl Harness {
             outputs: Vec::new(),
             allocation: None,
             slot_wait: None,
+            has_rate: false,
             mark: self.runner.context.env.random(),
         };
         RunningAttempt { run: self.runner.start(tool, job), harness: self }

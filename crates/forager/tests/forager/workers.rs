@@ -3,6 +3,7 @@
 mod pipeline;
 mod pool;
 mod protocol;
+mod rates;
 mod resources;
 mod stops;
 

@@ -274,7 +274,7 @@ impl DispatchPass<'_> {
             // take slots that were assigned to other attempts.
             unsent.sort_by_key(|(id, needs_slot)| (!needs_slot, id.fence));
         }
-        let (mut keys, mut marked) = (Vec::new(), Vec::new());
+        let (mut keys, mut with_rate, mut without_rate) = (Vec::new(), Vec::new(), Vec::new());
         for (id, needs_slot) in unsent {
             if self.builder.is_budget_exhausted() {
                 break;
@@ -286,7 +286,10 @@ impl DispatchPass<'_> {
                         connection
                             .queue_extension(Extension::Grace(Grace { attempt: assign.attempt, grace_ms: grace.0 }));
                     }
-                    marked.extend(needs_slot.then_some(assign.attempt));
+                    if needs_slot {
+                        let has_rate = self.state.node_has_rate(id.instance.graph, id.instance.node);
+                        if has_rate { &mut with_rate } else { &mut without_rate }.push(assign.attempt);
+                    }
                     connection.queue(assign);
                     self.assigned.push(id);
                     attempts.insert(id, TrackedAttempt::sent(self.now));
@@ -302,8 +305,10 @@ impl DispatchPass<'_> {
         for keys in keys.chunks(AttemptKeys::MAX_KEYS) {
             connection.queue_extension(Extension::Keys(AttemptKeys { keys: keys.to_vec() }));
         }
-        for attempts in marked.chunks(NeedsSlot::MAX_ATTEMPTS) {
-            connection.queue_extension(Extension::NeedsSlot(NeedsSlot { attempts: attempts.to_vec() }));
+        for (marked, has_rate) in [(with_rate, true), (without_rate, false)] {
+            for attempts in marked.chunks(NeedsSlot::MAX_ATTEMPTS) {
+                connection.queue_extension(Extension::NeedsSlot(NeedsSlot { attempts: attempts.to_vec(), has_rate }));
+            }
         }
         waits
     }

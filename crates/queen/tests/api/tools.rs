@@ -108,22 +108,29 @@ async fn tool_limits_graph_constraints_and_fair_order_require_feature_level_2() 
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_leader_marks_only_the_attempts_that_need_a_slot() {
-    for (effects, needs_slot) in [(EffectClass::Guarded, false), (EffectClass::Irrevocable, true)] {
+async fn the_leader_marks_only_the_attempts_that_need_a_slot_and_says_which_have_a_rate() {
+    for (effects, rate, expected) in [
+        ("guarded", None, None),
+        ("irrevocable", None, Some(false)),
+        ("irrevocable", Some("5/s"), Some(true)),
+        ("pure", Some("5/s"), Some(true)),
+    ] {
         let cluster = Cluster::of(1, &[]).await;
-        let manifest = Manifest { effects, ..Manifest::new(Name::new("echo").expect("a name"), CostClass::Io) };
-        cluster.client().put_tool(&ManifestDocument::from(&manifest)).await.expect("it is valid");
+        let tool = json!({"name": "echo", "cost_class": "io", "effects": effects, "rate": rate});
+        cluster.client().define_tool(&serde_json::from_value(tool).expect("a manifest")).await.expect("it is valid");
         let mut forager = Forager::connect_at_level(&cluster, 1, ProtocolLevel::V3).await;
         forager.send(hello("f")).await;
         cluster.submit("g").await;
-        let mut is_marked = false;
+        let mut has_rate = None;
         loop {
             let (extension, messages) = forager.frame().await;
-            is_marked |= matches!(extension, Some(Extension::NeedsSlot(_)));
+            if let Some(Extension::NeedsSlot(marked)) = extension {
+                has_rate = Some(marked.has_rate);
+            }
             if messages.iter().any(|message| matches!(message, QueenMessage::Assign(_))) {
                 break;
             }
         }
-        assert_eq!(is_marked, needs_slot, "{effects:?}");
+        assert_eq!(has_rate, expected, "{effects} at {rate:?}");
     }
 }

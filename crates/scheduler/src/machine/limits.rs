@@ -20,6 +20,12 @@ impl State {
         self.core.limiter(tool).is_some_and(|limiter| limiter.limits.rate.is_some())
     }
 
+    /// Whether the node's tool has a rate limit.
+    #[doc(hidden)]
+    pub fn node_has_rate(&self, graph: GraphNo, node: NodeNo) -> bool {
+        self.graph(graph).is_some_and(|record| self.has_rate(record.shape().tool(node).tool))
+    }
+
     /// Whether attempts of a node must start as soon as they reach a forager, and so are never prefetched. This holds
     /// for irrevocable and rate-limited tools, and for nodes with a request.
     pub fn needs_slot(&self, graph: GraphNo, node: NodeNo) -> bool {

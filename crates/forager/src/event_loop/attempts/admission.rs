@@ -31,7 +31,12 @@ impl Attempts {
         let attempt = assign.attempt;
         let has_capacity = self.table.has_capacity();
         match self.table.state_of(&attempt) {
-            AttemptState::Running(_) => self.accepted.push(attempt),
+            AttemptState::Running(running) => {
+                // Only an accepted attempt can time out, so a start that hangs must not wait forever.
+                let timeout = Duration::from_millis(assign.work.timeout_ms);
+                running.awaits_start &= self.now.saturating_sub(running.began) < timeout;
+                self.accepted.extend((!running.awaits_start).then_some(attempt));
+            }
             AttemptState::Ended(report) => cluster.sessions().report_to_leader(report),
             AttemptState::Confirmed => {}
             AttemptState::Unstarted => {

@@ -29,6 +29,8 @@ pub(super) struct Announcement {
     pub(super) request: Option<Box<Resources>>,
     /// Whether the leader has marked the attempt with `task.needs_slot`.
     pub(super) needs_slot: bool,
+    /// Whether the attempt counts against a rate limit.
+    pub(super) has_rate: bool,
     /// The value of `Announced::received` when the latest part arrived.
     arrival: u64,
 }
@@ -57,6 +59,10 @@ impl Announced {
 
     pub(super) fn needs_slot(&self, attempt: &AttemptRef) -> bool {
         self.all.get(attempt).is_some_and(|record| record.needs_slot)
+    }
+
+    pub(super) fn has_rate(&self, attempt: &AttemptRef) -> bool {
+        self.all.get(attempt).is_some_and(|record| record.has_rate)
     }
 
     pub(super) fn take_key(&mut self, attempt: &AttemptRef) -> Option<String> {

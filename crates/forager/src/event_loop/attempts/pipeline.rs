@@ -6,7 +6,7 @@
 use std::time::Duration;
 
 use antfarm_model::{EffectClass, ProtocolLevel};
-use antfarm_protocol::{Assign, AttemptRef};
+use antfarm_protocol::{Assign, AttemptRef, NeedsSlot};
 use antfarm_storage::StorageError;
 
 use super::Attempts;
@@ -19,9 +19,10 @@ const TIME_LIMIT_FACTOR: u32 = 100;
 
 impl Attempts {
     /// Handles `task.needs_slot`.
-    pub(in crate::event_loop) fn require_slots(&mut self, attempts: Vec<AttemptRef>) {
+    pub(in crate::event_loop) fn require_slots(&mut self, NeedsSlot { attempts, has_rate }: NeedsSlot) {
         for attempt in attempts {
-            self.announced.entry(attempt, |it| self.table.is_open(it)).needs_slot = true;
+            let record = self.announced.entry(attempt, |it| self.table.is_open(it));
+            (record.needs_slot, record.has_rate) = (true, has_rate);
         }
     }
 

@@ -15,6 +15,7 @@ pub(super) fn start_request(
     level: KeeperLevel,
 ) -> Result<KeeperRequest, &'static str> {
     let (grace_ms, on_masked) = (grace.0, options.on_masked);
+    let has_rate = std::mem::take(&mut options.has_rate) && level.supports_resources();
     if let Some(wait) = options.slot_wait {
         assert!(options.allocation.is_none(), "an attempt with a request needs a slot");
         let worker = options.worker.take();
@@ -24,16 +25,18 @@ pub(super) fn start_request(
     Ok(match (options.worker.take(), options.allocation.take()) {
         (Some(_), _) if !level.supports_workers() => return Err("`persistent`"),
         (Some(worker), allocation) => {
-            KeeperRequest::StartPersistent { start, grace_ms, options, on_masked, allocation, worker }
+            KeeperRequest::StartPersistent { start, grace_ms, options, on_masked, allocation, worker, has_rate }
         }
         (None, Some(_)) if !level.supports_resources() => return Err("`resources`"),
-        (None, Some(allocation)) => KeeperRequest::StartAllocated { start, grace_ms, options, on_masked, allocation },
-        (None, None) if options != StartOptions::default() => match on_masked {
+        (None, allocation) if allocation.is_some() || has_rate => {
+            KeeperRequest::StartLimited { start, grace_ms, options, on_masked, allocation, has_rate }
+        }
+        (None, _) if options != StartOptions::default() => match on_masked {
             _ if !level.supports_options(on_masked) => return Err("this tool"),
             OnMasked::Warn => KeeperRequest::StartWithOptions { start, grace_ms, options },
             OnMasked::Fail => KeeperRequest::StartWithMasking { start, grace_ms, options, on_masked },
         },
-        (None, None) if grace > Span(0) && level.supports_grace() => KeeperRequest::StartWithGrace { start, grace_ms },
-        (None, None) => KeeperRequest::Start(start),
+        (None, _) if grace > Span(0) && level.supports_grace() => KeeperRequest::StartWithGrace { start, grace_ms },
+        (None, _) => KeeperRequest::Start(start),
     })
 }

@@ -23,6 +23,8 @@ pub(super) struct Program {
     pub(super) input: String,
     pub(super) pipes: Streams,
     pub(super) group: Option<AttemptGroup>,
+    /// Whether to report the start without delay.
+    pub(super) reports_start: bool,
 }
 
 impl Program {

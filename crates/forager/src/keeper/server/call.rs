@@ -20,6 +20,7 @@ pub(super) struct Call {
     pub(super) args: String,
     pub(super) result_bytes: u64,
     pub(super) on_masked: OnMasked,
+    pub(super) has_rate: bool,
     pub(super) details: WorkerCall,
     pub(super) log: watch::Sender<Log>,
 }
@@ -47,7 +48,7 @@ pub(super) struct WorkerProgram {
 impl Call {
     pub(super) fn new(start: Start, options: StartOptions, details: WorkerCall, entry: &Attempt) -> Self {
         let Start { attempt, mark, command, environment, input: args, output_bytes: result_bytes, .. } = start;
-        let StartOptions { cwd, secret_variables, on_masked, allocation, .. } = options;
+        let StartOptions { cwd, secret_variables, on_masked, allocation, has_rate, .. } = options;
         let kind = Arc::new(WorkerKind {
             grace: entry.stopper.grace(),
             bundle: details.bundle.as_ref().map(|bundle| bundle.digest),
@@ -55,7 +56,7 @@ impl Call {
             tool: details.tool.clone(),
             program: WorkerProgram { command, environment, secret_variables, cwd },
         });
-        Self { attempt, mark, kind, args, result_bytes, on_masked, details, log: entry.log.clone() }
+        Self { attempt, mark, kind, args, result_bytes, on_masked, has_rate, details, log: entry.log.clone() }
     }
 
     /// The start of a new worker for this attempt.
@@ -71,7 +72,8 @@ impl Call {
             output_bytes: 0,
         };
         let (cwd, secret_variables) = (program.cwd.clone(), program.secret_variables.clone());
-        (start, StartOptions { cwd, secret_variables, allocation: allocation.clone(), ..StartOptions::default() })
+        let (allocation, has_rate) = (allocation.clone(), self.has_rate);
+        (start, StartOptions { cwd, secret_variables, allocation, has_rate, ..StartOptions::default() })
     }
 }
 

@@ -102,6 +102,11 @@ impl Pool {
         self.workers.get_mut(&name).map(|worker| worker.process = Some(process)).is_some()
     }
 
+    /// Returns the attempt and the process of the worker `name`, if their report is due.
+    pub(super) fn take_process_report(&mut self, name: AttemptRef, now: Duration) -> Option<(AttemptRef, ProcessMark)> {
+        self.workers.get_mut(&name)?.take_process_report(now)
+    }
+
     /// Handles an event of the worker `name`, and returns the attempt that has ended.
     pub(super) fn handle(
         &mut self,
@@ -112,6 +117,10 @@ impl Pool {
         match event {
             WorkerEvent::Ready => {
                 self.workers.get_mut(&name)?.is_ready = true;
+                None
+            }
+            WorkerEvent::RequestSent => {
+                self.workers.get_mut(&name)?.is_request_sent = true;
                 None
             }
             WorkerEvent::Replied(report) => {

@@ -279,11 +279,14 @@ async fn receive(control: &SentrySocket, attempt: AttemptRef, context: &Context)
     }
 }
 
-/// Sends what precedes a start: the base environment, unless it is the `known` one, and the cgroup.
+/// Sends what precedes a start: the base environment, unless it is the `known` one, `ReportStart` and the cgroup.
 async fn send_context(control: &SentrySocket, known: &mut Arc<Environment>, context: &Context) -> io::Result<()> {
     if !Arc::ptr_eq(known, &context.environment) {
         control.send(SentryRequest::Environment(context.environment.to_vec())).await?;
         *known = Arc::clone(&context.environment);
+    }
+    if context.options.has_rate {
+        control.send(SentryRequest::ReportStart).await?;
     }
     match &context.group {
         Some(group) => control.send(SentryRequest::Group(group.clone())).await,

@@ -116,7 +116,8 @@ async fn repeated_attempts_and_those_with_little_time_or_a_class_limit_wait_in_t
 #[tokio::test]
 async fn an_attempt_that_the_leader_marked_as_needing_a_slot_waits_in_the_forager() {
     let mut farm = busy("3").await;
-    farm.session.send_extension(Extension::NeedsSlot(NeedsSlot { attempts: vec![attempt(farm.fence + 1)] })).await;
+    let marked = NeedsSlot { attempts: vec![attempt(farm.fence + 1)], has_rate: false };
+    farm.session.send_extension(Extension::NeedsSlot(marked)).await;
     assert!(!is_launched(&mut farm, |_| {}).await);
 }
 

@@ -19,6 +19,8 @@ pub(super) struct Worker {
     pub(super) mark: u64,
     pub(super) process: Option<ProcessMark>,
     pub(super) is_ready: bool,
+    /// Whether the request of `call` was sent. Known only for a call with a rate limit.
+    pub(super) is_request_sent: bool,
     /// When the worker last became busy or idle.
     pub(super) since: Duration,
     /// `None` once the worker is retired. It then exits after its current attempt.
@@ -39,6 +41,7 @@ impl Worker {
             mark: first.mark,
             process: None,
             is_ready: false,
+            is_request_sent: false,
             since: now,
             inbox: Some(inbox),
             call: Some(Arc::clone(first)),
@@ -70,6 +73,7 @@ impl Worker {
         // If the worker has just died, its exit returns the call to the queue.
         let _ = self.inbox.as_ref().map(|inbox| inbox.try_send(Arc::clone(call)));
         (self.call, self.since, self.is_process_reported) = (Some(Arc::clone(call)), now, false);
+        self.is_request_sent = false;
     }
 
     /// Ends the current attempt, and returns it.
@@ -85,9 +89,10 @@ impl Worker {
         self.inbox = None;
     }
 
-    /// Returns the worker's process once for each attempt that is long enough to be worth the report.
+    /// Returns the worker's process once for each attempt that has a rate limit, or is long enough to be worth the report.
     pub(super) fn take_process_report(&mut self, now: Duration) -> Option<(AttemptRef, ProcessMark)> {
-        let is_due = !self.is_process_reported && now >= self.since + START_REPORT_DELAY;
+        let call = self.call.as_ref().filter(|_| !self.is_process_reported)?;
+        let is_due = if call.has_rate { self.is_request_sent } else { now >= self.since + START_REPORT_DELAY };
         let report = self.attempt().zip(self.process).filter(|_| is_due);
         self.is_process_reported |= report.is_some();
         report

@@ -111,6 +111,10 @@ impl<'a> Session<'a> {
             self.dir.insert(taken).path()
         };
         self.link.send(messages::request(self.id, &call.args, dir, &call.details.variables));
+        if call.has_rate {
+            let sent = (self.name, Report::Worker(WorkerEvent::RequestSent));
+            self.context.reports.send(sent).await.map_err(|_| Ending::Kill)?;
+        }
         let received = self.link.next().await;
         let (report, may_continue) = outcome::of_reply(received, self.id, &call, self.secrets).ok_or(Ending::Exit)?;
         let stopped = self.interruption();

@@ -206,13 +206,9 @@ impl Attempts {
         if let Some(outputs) = outputs.clone() {
             self.recorder.append(&Record::Outputs { attempt: assign.attempt, outputs })?;
         }
-        let attempt = assign.attempt;
-        let awaits_start = self.announced.has_rate(&attempt) && self.tools.is_program(&assign.work);
-        self.pending_launches.push(attempt);
-        self.table.add_running(assign, outputs, mark, began);
-        if awaits_start && let AttemptState::Running(running) = self.table.state_of(&attempt) {
-            running.awaits_start = true;
-        }
+        let awaits_start = self.announced.has_rate(&assign.attempt) && self.tools.is_program(&assign.work);
+        self.pending_launches.push(assign.attempt);
+        self.table.add_running(assign, outputs, mark, began, awaits_start);
         Ok(())
     }
 
@@ -291,16 +287,10 @@ impl Attempts {
         }
     }
 
-    fn accept_if_awaited(&mut self, attempt: AttemptRef) {
-        if let AttemptState::Running(running) = self.table.state_of(&attempt)
-            && std::mem::take(&mut running.awaits_start)
-        {
-            self.accepted.push(attempt);
-        }
-    }
-
     pub(super) fn process_started(&mut self, attempt: AttemptRef, process: ProcessMark) -> Result<(), StorageError> {
-        self.accept_if_awaited(attempt);
+        if let AttemptState::Running(running) = self.table.state_of(&attempt) {
+            self.accepted.extend(std::mem::take(&mut running.awaits_start).then_some(attempt));
+        }
         if self.table.set_process(&attempt, process) {
             self.recorder.append(&Record::Process { attempt, process })?;
         }
@@ -363,13 +353,16 @@ impl Attempts {
         usage: Option<ResourceUsage>,
         cluster: &mut Cluster,
     ) -> Result<(), StorageError> {
-        self.accept_if_awaited(attempt);
         self.allocations.release(&attempt);
         if matches!(end, End::Finished(Outcome::Failed { kind: FailureKind::NotStarted, .. })) {
             self.files.not_started(&attempt);
         }
-        // Otherwise, a previous forager process has already journaled the program's end.
-        let Some(running) = self.table.find(&attempt).filter(|running| !running.is_uploading()) else { return Ok(()) };
+        // If the attempt is over or uploading, a previous forager process has already journaled the program's end.
+        let AttemptState::Running(running) = self.table.state_of(&attempt) else { return Ok(()) };
+        if running.is_uploading() {
+            return Ok(());
+        }
+        self.accepted.extend(std::mem::take(&mut running.awaits_start).then_some(attempt));
         let report = match end {
             End::Finished(outcome) => Report::result(attempt, outcome),
             End::NoSlot => return self.return_from_keeper(attempt, cluster),

@@ -218,10 +218,11 @@ impl AttemptTable {
         outputs: Option<Box<WantedOutputs>>,
         mark: u64,
         began: Duration,
+        awaits_start: bool,
     ) {
         let Work { class, effects, .. } = *assign.work;
         let open = OpenAttempt { outputs, ..OpenAttempt::new(mark, class, effects) };
-        self.add(assign.attempt, Running::new(open, Some(Arc::new(assign)), began, None));
+        self.add(assign.attempt, Running { awaits_start, ..Running::new(open, Some(Arc::new(assign)), began, None) });
     }
 
     fn add(&mut self, attempt: AttemptRef, running: Running) {

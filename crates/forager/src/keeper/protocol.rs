@@ -112,7 +112,7 @@ pub(crate) enum KeeperEvent {
         /// The last lease deadlines that the keeper received.
         lease: Deadlines,
     },
-    /// A program has started. For a persistent attempt with a rate limit, its worker has also been sent the request.
+    /// A program has started. For a persistent attempt with a rate limit, its request is also being written.
     Started {
         attempt: AttemptRef,
         /// The program's process, which leads a process group.

@@ -55,6 +55,12 @@ impl Cluster {
         outcome.answers
     }
 
+    pub(crate) fn finish_backlog(&mut self) {
+        while self.state.has_backlog() {
+            self.apply(Vec::new());
+        }
+    }
+
     /// Applies one command.
     pub(crate) fn apply_one(&mut self, command: Command) -> Result<Reply, Refusal> {
         self.apply(vec![command]).remove(0)

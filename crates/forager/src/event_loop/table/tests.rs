@@ -37,8 +37,8 @@ fn the_attempt_table_updates_its_counts_and_digest_when_attempts_are_added_and_r
     table.enqueue(assign(1, EffectClass::Guarded), Duration::ZERO);
     assert_eq!(table.taken(CostClass::Model), (1, 1), "a repeated assignment is queued once");
     let queued = table.dequeue(&attempt(1)).expect("it was held");
-    table.add_running(queued, None, 0, Duration::ZERO);
-    table.add_running(assign(2, EffectClass::Pure), None, 0, Duration::ZERO);
+    table.add_running(queued, None, 0, Duration::ZERO, false);
+    table.add_running(assign(2, EffectClass::Pure), None, 0, Duration::ZERO, false);
     assert_eq!((table.taken(CostClass::Model), table.taken(CostClass::Io)), ((2, 2), (2, 0)));
     assert!(table.has_guarded());
     table.remove_running(&attempt(1));

@@ -119,8 +119,8 @@ impl Pool {
                 self.workers.get_mut(&name)?.is_ready = true;
                 None
             }
-            WorkerEvent::RequestSent => {
-                self.workers.get_mut(&name)?.is_request_sent = true;
+            WorkerEvent::RequestQueued => {
+                self.workers.get_mut(&name)?.is_request_queued = true;
                 None
             }
             WorkerEvent::Replied(report) => {

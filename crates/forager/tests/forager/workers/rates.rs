@@ -14,6 +14,17 @@ async fn assign_with_rate(farm: &mut Farm, assign: &Assign) {
     farm.session.send([assign.clone()]).await;
 }
 
+async fn waiting_for_a_slow_worker(effects: EffectClass, timeout_ms: u64) -> (Farm, Assign) {
+    let mut farm = Farm::start().await;
+    farm.write("start.sh", SLOW_START);
+    let mut assign = farm.next(("t", "null"), effects, "hold");
+    Arc::make_mut(&mut assign.work).timeout_ms = timeout_ms;
+    assign_with_rate(&mut farm, &assign).await;
+    farm.pid("starting").await;
+    farm.session.expect_silence().await;
+    (farm, assign)
+}
+
 async fn expect_accept_and_cancel(farm: &mut Farm) {
     assert_eq!(farm.session.receive().await, Accept { attempts: vec![attempt(farm.fence)] }.into());
     farm.session.send([cancel(farm.fence)]).await;
@@ -39,14 +50,7 @@ async fn an_attempt_with_a_rate_is_not_accepted_while_the_keeper_is_paused() {
 
 #[tokio::test]
 async fn an_attempt_with_a_rate_is_unstarted_until_its_worker_is_ready_also_in_a_new_session() {
-    let mut farm = Farm::start().await;
-    farm.write("start.sh", SLOW_START);
-    let mut assign = farm.next(("t", "null"), Guarded, "hold");
-    Arc::make_mut(&mut assign.work).timeout_ms = 600_000;
-    assign_with_rate(&mut farm, &assign).await;
-    farm.pid("starting").await;
-    farm.session.expect_silence().await;
-
+    let (mut farm, assign) = waiting_for_a_slow_worker(Guarded, 600_000).await;
     drop(farm.session);
     let (session, hello) = farm.queen.lead(3).await;
     farm.session = session;
@@ -60,13 +64,7 @@ async fn an_attempt_with_a_rate_is_unstarted_until_its_worker_is_ready_also_in_a
 
 #[tokio::test]
 async fn an_attempt_with_a_rate_is_accepted_once_its_start_has_taken_longer_than_its_timeout() {
-    let mut farm = Farm::start().await;
-    farm.write("start.sh", SLOW_START);
-    let mut assign = farm.next(("t", "null"), Pure, "hold");
-    Arc::make_mut(&mut assign.work).timeout_ms = 0;
-    assign_with_rate(&mut farm, &assign).await;
-    farm.pid("starting").await;
-    farm.session.expect_silence().await;
+    let (mut farm, assign) = waiting_for_a_slow_worker(Pure, 0).await;
     assign_with_rate(&mut farm, &assign).await;
     expect_accept_and_cancel(&mut farm).await;
 }

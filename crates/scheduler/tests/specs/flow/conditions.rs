@@ -83,15 +83,10 @@ fn the_successors_are_skipped_if_all_items_are() {
 fn a_verdict_counts_once_and_only_for_its_run() {
     specify(BRANCHES, |p| {
         p.cluster.succeed(FORAGER, p.attempt("check"), r#"{"rows":0}"#).expect("it is open");
-        let wait_for_leader = |p: &mut crate::pipeline::Pipeline| {
-            while p.cluster.state.has_backlog() {
-                p.cluster.apply(Vec::new());
-            }
-        };
-        wait_for_leader(p);
+        p.cluster.finish_backlog();
         let stale = p.evaluations().remove(0);
         p.cluster.apply(vec![Command::CancelGraph { graph: GRAPH }, Command::RetryGraph(p.request(None))]);
-        wait_for_leader(p);
+        p.cluster.finish_backlog();
         let fresh = p.evaluations().remove(0);
         let answers = p.cluster.apply(vec![stale, fresh.clone(), fresh]);
         assert!(matches!(answers[..], [Err(Refusal::NotReady), Ok(_), Err(Refusal::NotReady)]), "{answers:?}");

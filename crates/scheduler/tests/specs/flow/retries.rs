@@ -19,9 +19,7 @@ fn a_retry_resets_an_alert_whose_branch_was_halted_while_it_was_being_skipped() 
         alert: {tool: work, when: failure, after: tell}}";
     let p = &mut Pipeline::at_level(graph, 1, FeatureLevel::V3);
     p.cluster.succeed(FORAGER, p.attempt("a"), "0").expect("it is open");
-    while p.cluster.state.has_backlog() {
-        p.cluster.apply(Vec::new());
-    }
+    p.cluster.finish_backlog();
     let outcome = AttemptOutcome::Failed { kind: FailureKind::Exit, message: "exit code 1".into() };
     let failure = Command::End { forager: FORAGER, attempts: p.attempt("b").into(), outcome };
     p.cluster.apply(vec![p.evaluations().remove(0), failure]);

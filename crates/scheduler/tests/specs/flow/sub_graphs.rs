@@ -65,9 +65,7 @@ fn fail_graph_applies_once_all_items_have_ended() {
 fn a_child_starts_once_although_two_leaders_propose_it() {
     specify(SAMPLES, |p| {
         p.cluster.succeed(FORAGER, p.attempt("list"), "[7]").expect("it is open");
-        while p.cluster.state.has_backlog() {
-            p.cluster.apply(Vec::new());
-        }
+        p.cluster.finish_backlog();
         let start = p.evaluations().remove(0);
         p.command(start.clone()).expect("it waits");
         p.cluster.elect();

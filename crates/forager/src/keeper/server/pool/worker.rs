@@ -19,8 +19,8 @@ pub(super) struct Worker {
     pub(super) mark: u64,
     pub(super) process: Option<ProcessMark>,
     pub(super) is_ready: bool,
-    /// Whether the request of `call` was sent. Known only for a call with a rate limit.
-    pub(super) is_request_sent: bool,
+    /// Whether the request of `call` was queued for the ready worker. Known only for a call with a rate limit.
+    pub(super) is_request_queued: bool,
     /// When the worker last became busy or idle.
     pub(super) since: Duration,
     /// `None` once the worker is retired. It then exits after its current attempt.
@@ -41,7 +41,7 @@ impl Worker {
             mark: first.mark,
             process: None,
             is_ready: false,
-            is_request_sent: false,
+            is_request_queued: false,
             since: now,
             inbox: Some(inbox),
             call: Some(Arc::clone(first)),
@@ -73,7 +73,7 @@ impl Worker {
         // If the worker has just died, its exit returns the call to the queue.
         let _ = self.inbox.as_ref().map(|inbox| inbox.try_send(Arc::clone(call)));
         (self.call, self.since, self.is_process_reported) = (Some(Arc::clone(call)), now, false);
-        self.is_request_sent = false;
+        self.is_request_queued = false;
     }
 
     /// Ends the current attempt, and returns it.
@@ -92,7 +92,7 @@ impl Worker {
     /// Returns the worker's process once for each attempt that has a rate limit, or is long enough to be worth the report.
     pub(super) fn take_process_report(&mut self, now: Duration) -> Option<(AttemptRef, ProcessMark)> {
         let call = self.call.as_ref().filter(|_| !self.is_process_reported)?;
-        let is_due = if call.has_rate { self.is_request_sent } else { now >= self.since + START_REPORT_DELAY };
+        let is_due = if call.has_rate { self.is_request_queued } else { now >= self.since + START_REPORT_DELAY };
         let report = self.attempt().zip(self.process).filter(|_| is_due);
         self.is_process_reported |= report.is_some();
         report

@@ -36,8 +36,8 @@ const VARIABLES: [(&str, &str); 2] = [("ANTFARM_REQUEST_FD", "3"), ("ANTFARM_REP
 pub(in crate::keeper::server) enum WorkerEvent {
     /// The worker has started, and takes its first request.
     Ready,
-    /// The request of an attempt with a rate limit was sent.
-    RequestSent,
+    /// The request of an attempt with a rate limit is queued, and is written next.
+    RequestQueued,
     /// The attempt has ended with all processes that it started, and the worker lives on.
     Replied(ExitReport),
     /// None of the worker's processes remains. This is the last event.

@@ -112,8 +112,8 @@ impl<'a> Session<'a> {
         };
         self.link.send(messages::request(self.id, &call.args, dir, &call.details.variables));
         if call.has_rate {
-            let sent = (self.name, Report::Worker(WorkerEvent::RequestSent));
-            self.context.reports.send(sent).await.map_err(|_| Ending::Kill)?;
+            let queued = (self.name, Report::Worker(WorkerEvent::RequestQueued));
+            self.context.reports.send(queued).await.map_err(|_| Ending::Kill)?;
         }
         let received = self.link.next().await;
         let (report, may_continue) = outcome::of_reply(received, self.id, &call, self.secrets).ok_or(Ending::Exit)?;

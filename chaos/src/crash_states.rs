@@ -156,6 +156,7 @@ pub(crate) fn crash(arguments: &CrashArguments) -> anyhow::Result<()> {
     if wanted(Engine::Sled) {
         violated += on_sled("sled", log::varied(), Scope { recoveries_every: SLOW_RECOVERIES_EVERY, ..scope })?;
         violated += on_sled("sled, long", log::long(), long)?;
+        violated += on_sled("sled, rewrites", log::rewrites(), long)?;
     }
     ensure!(violated == 0, "{violated} violations");
     Ok(())

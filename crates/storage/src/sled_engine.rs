@@ -2,6 +2,8 @@
 
 mod anchor;
 mod batches;
+mod checkpoint;
+mod data_file;
 mod records;
 mod recovery;
 mod store;
@@ -23,13 +25,15 @@ use crate::engine::Record;
 use crate::engine_name::EngineName;
 use crate::error::{Damage, Item};
 use crate::queued_engine::{Opened, Queue, QueuedEngine, Store};
-use crate::sled_engine::store::{SledStore, SyncFile};
+use crate::sled_engine::checkpoint::SyncFile;
+use crate::sled_engine::store::SledStore;
 use crate::sled_engine::writer::Writer;
 use crate::sync_times::SyncTimer;
 
 /// The log engine that stores its data in sled.
 ///
-/// Each group commit takes one or more sled batches, one flush, and one `fdatasync` of sled's file.
+/// Each group commit takes one or more sled batches and one `fdatasync` of sled's file. Entering a new sled segment
+/// also syncs the file and its directory.
 #[derive(Debug, Clone, Copy)]
 pub struct SledEngine;
 
@@ -54,16 +58,15 @@ impl SledEngine {
         replace: impl FnOnce(SyncFile) -> SyncFile,
     ) -> Result<QueuedEngine, StorageError> {
         EngineName::Sled.check(&SystemDisk, folder)?;
-        let store = SledStore::open(folder)?;
+        let store = SledStore::open(folder, replace)?;
         // sled opens some damaged files and panics only when it reads a missing page. Recovery reads every live record,
         // so catch that panic here.
         let recovered = catch_unwind(AssertUnwindSafe(|| recovery::recover(&store)));
         let (view, write_number) = recovered.map_err(|_| StorageError::damaged(folder, Damage::Engine))??;
         let acknowledged = Acknowledged::open(&SystemDisk, folder, write_number)?;
-        let sync = replace(store.sync_file()?);
         let syncs = Arc::new(SyncTimer::default());
         let shared = Arc::new(Shared { removal: RwLock::new(()), store });
-        let writer = Writer::new(Arc::clone(&shared), sync, Arc::clone(&syncs), write_number, view.bounds());
+        let writer = Writer::new(Arc::clone(&shared), Arc::clone(&syncs), write_number, view.bounds());
         let writer = Box::new(writer);
         QueuedEngine::with_thread(Opened { folder, view, store: shared, writer, acknowledged, syncs })
     }

@@ -91,6 +91,12 @@ pub(crate) fn long() -> Workload {
     (0..3).map(process_calls).collect()
 }
 
+/// A workload that keeps replacing one large record, so that a restart finds recent segments without live data.
+pub(crate) fn rewrites() -> Workload {
+    let process_calls = |(bytes, times)| vec![vec![Call::Truncate(1), Call::Append(vec![bytes])]; times];
+    [(60_000, 8), (60_000, 8), (60_000, 8), (250_000, 2), (100, 1)].map(process_calls).into()
+}
+
 /// Runs a workload on an engine, and returns the contents expected after each step.
 ///
 /// A step must be atomic in a crash: a vote, a fact, a purge, or appending or truncating one record.

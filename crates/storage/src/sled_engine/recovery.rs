@@ -17,8 +17,7 @@ pub(super) fn recover(store: &SledStore) -> Result<(View, u64), StorageError> {
     let write_number = number(store, WRITE_NUMBER_KEY)?.unwrap_or(0);
     let vote = content(store, VOTE_KEY, Item::Vote)?;
     let mut facts = BTreeMap::new();
-    for entry in store.values(FACT_PREFIX) {
-        let (key, stored) = entry?;
+    for (key, stored) in store.values(FACT_PREFIX)? {
         let fact = value::fact_of(&key).ok_or_else(|| damaged(Damage::Malformed { item: Item::Fact }))?;
         facts.insert(fact, value::decode(&key, &stored, Item::Fact).map_err(damaged)?.to_vec());
     }

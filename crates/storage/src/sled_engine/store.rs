@@ -9,21 +9,21 @@ use std::time::Duration;
 use sled::Batch;
 
 use crate::disk::{Disk, DiskLock, SystemDisk, folder_of};
+use crate::engine::Record;
 use crate::error::{Damage, StorageError};
 use crate::sled_engine::anchor;
+use crate::sled_engine::checkpoint::{Checkpoint, SyncFile};
 use crate::sled_engine::records::Records;
 use crate::sled_engine::value::{LOG_PREFIX, piece_key};
 
 /// sled's cache capacity. sled is known to use several times as much memory.
 const CACHE_BYTES: u64 = 8 << 20;
 
-/// A function that syncs sled's data file.
-pub(crate) type SyncFile = Box<dyn FnMut() -> io::Result<()> + Send>;
-
 /// An open database, locked to this process.
 pub(super) struct SledStore {
     db: sled::Db,
     folder: PathBuf,
+    checkpoint: Checkpoint,
     // Drop order matters: the database closes first, this guard waits until sled releases its file, and then the lock
     // is released.
     _close_guard: CloseGuard,
@@ -65,7 +65,7 @@ impl SledStore {
     ///
     /// sled never syncs its directory. A killed process may also have left unsynced writes that are still readable;
     /// they must be made durable before they are used.
-    pub(super) fn open(folder: &Path) -> Result<Self, StorageError> {
+    pub(super) fn open(folder: &Path, replace: impl FnOnce(SyncFile) -> SyncFile) -> Result<Self, StorageError> {
         SystemDisk.create_folders(folder)?;
         let lock = SystemDisk.lock(&folder.join("lock"))?;
         anchor::advance(folder)?;
@@ -75,80 +75,108 @@ impl SledStore {
         let db = catch_unwind(AssertUnwindSafe(move || config.open()))
             .map_err(|_| StorageError::damaged(folder, Damage::Engine))?;
         let db = db.map_err(|error| engine_error(folder, error))?;
-        for name in ["db", "conf"] {
+        let synced = |name: &str| {
             let path = folder.join(name);
-            let synced = File::open(&path).and_then(|file| file.sync_all());
-            synced.map_err(|error| StorageError::io(&path, "syncing", error))?;
-        }
+            let file = File::open(&path).and_then(|file| file.sync_all().map(|()| file));
+            file.map_err(|error| StorageError::io(&path, "syncing", error))
+        };
+        synced("conf")?;
         SystemDisk.sync_folder(folder)?;
-        anchor::advance(folder)?; // needed after a rollback: Antfarm 0.1.0 deletes sled's snapshots without this step
+        let position = flush(&db, folder)?; // a new database has its first segment only in memory
+        let file = synced("db")?;
+        let checkpoint = Checkpoint::create(folder, position, replace(Box::new(move || file.sync_data())))?;
         SystemDisk.sync_folder(folder_of(folder))?;
-        Ok(Self { db, folder: folder.to_owned(), _close_guard: CloseGuard::of(folder)?, _lock: lock })
+        Ok(Self { db, folder: folder.to_owned(), checkpoint, _close_guard: CloseGuard::of(folder)?, _lock: lock })
     }
 
-    /// Returns a function that syncs sled's data file through a separate handle. sled's `flush` only writes back dirty
-    /// pages: it flushes neither the file size nor the device's cache.
-    pub(super) fn sync_file(&self) -> Result<SyncFile, StorageError> {
-        let path = self.folder.join("db");
-        let file = File::options().write(true).open(&path);
-        let file = file.map_err(|error| StorageError::io(&path, "opening", error))?;
-        Ok(Box::new(move || file.sync_data()))
+    /// Runs `access` and then updates the checkpoint. Every read and write of the database must go through here.
+    ///
+    /// After writing a segment header, sled may reuse the segments before that header's stable position. It defers this
+    /// while a thread is pinned, so the pin keeps them until the checkpoint has passed them. A pin also keeps sled from
+    /// freeing memory, so an access must be short.
+    pub(super) fn guarded<T>(&self, access: impl FnOnce() -> Result<T, StorageError>) -> Result<T, StorageError> {
+        let _pinned = sled::pin();
+        let result = access();
+        let update =
+            |position| if self.checkpoint.is_behind(position) { self.checkpoint.sync(position) } else { Ok(()) };
+        let updated = flush(&self.db, &self.folder).and_then(update);
+        result.and_then(|value| updated.map(|()| value))
     }
 
     pub(super) fn folder(&self) -> &Path {
         &self.folder
     }
 
+    /// Applies a batch. Call it inside [`SledStore::guarded`].
     pub(super) fn apply(&self, batch: Batch) -> Result<(), StorageError> {
         self.db.apply_batch(batch).map_err(|error| engine_error(&self.folder, error))
     }
 
-    /// Passes all applied batches to the operating system, without making them durable.
-    pub(super) fn flush(&self) -> Result<(), StorageError> {
-        self.db.flush().map(|_| ()).map_err(|error| engine_error(&self.folder, error))
+    /// Makes all applied batches durable.
+    pub(super) fn sync(&self) -> Result<(), StorageError> {
+        self.checkpoint.sync(flush(&self.db, &self.folder)?)
     }
 
     pub(super) fn value(&self, key: &[u8]) -> Result<Option<sled::IVec>, StorageError> {
-        self.db.get(key).map_err(|error| engine_error(&self.folder, error))
+        self.guarded(|| self.db.get(key).map_err(|error| engine_error(&self.folder, error)))
     }
 
-    pub(super) fn values(&self, prefix: &[u8]) -> impl Iterator<Item = Result<(sled::IVec, sled::IVec), StorageError>> {
-        self.db.scan_prefix(prefix).map(|entry| entry.map_err(|error| engine_error(&self.folder, error)))
+    pub(super) fn values(&self, prefix: &[u8]) -> Result<Vec<(sled::IVec, sled::IVec)>, StorageError> {
+        self.guarded(|| {
+            self.db.scan_prefix(prefix).collect::<Result<_, _>>().map_err(|error| engine_error(&self.folder, error))
+        })
     }
 
     /// All stored records from `start` on.
-    pub(super) fn records_from(&self, start: u64) -> Records {
+    pub(super) fn records_from(&self, start: u64) -> impl Iterator<Item = Result<Record, StorageError>> {
         let after: &[u8] = &[LOG_PREFIX[0] + 1];
-        Records::new(self.db.range(&piece_key(start, 0)[..]..after), self.folder.clone())
+        self.records_of(self.db.range(&piece_key(start, 0)[..]..after))
     }
 
     /// Deletes up to `keys` keys of the records before index `start`, and returns how many keys it deleted.
     pub(super) fn sweep(&self, start: u64, keys: usize) -> Result<usize, StorageError> {
-        let before = self.db.range(LOG_PREFIX..&piece_key(start, 0)[..]).keys().take(keys);
-        let mut batch = Batch::default();
-        let mut count = 0;
-        for key in before {
-            batch.remove(key.map_err(|error| engine_error(&self.folder, error))?);
-            count += 1;
-        }
-        self.apply(batch)?;
-        Ok(count)
+        self.guarded(|| {
+            let before = self.db.range(LOG_PREFIX..&piece_key(start, 0)[..]).keys().take(keys);
+            let mut batch = Batch::default();
+            let mut count = 0;
+            for key in before {
+                batch.remove(key.map_err(|error| engine_error(&self.folder, error))?);
+                count += 1;
+            }
+            if count > 0 {
+                self.apply(batch)?;
+            }
+            Ok(count)
+        })
     }
 
     /// The stored records with indices in `from..to`.
-    pub(super) fn records(&self, from: u64, to: u64) -> Records {
-        Records::new(self.db.range(piece_key(from, 0)..piece_key(to, 0)), self.folder.clone())
+    pub(super) fn records(&self, from: u64, to: u64) -> impl Iterator<Item = Result<Record, StorageError>> {
+        self.records_of(self.db.range(piece_key(from, 0)..piece_key(to, 0)))
+    }
+
+    fn records_of(&self, pieces: sled::Iter) -> impl Iterator<Item = Result<Record, StorageError>> {
+        let mut records = Records::new(pieces, self.folder.clone());
+        std::iter::from_fn(move || self.guarded(|| records.next().transpose()).transpose())
     }
 }
 
-/// Removes files that could keep sled from opening the database.
+/// Writes sled's buffers to its file, and returns the log position of their last byte. They are not yet durable: sled
+/// writes back dirty pages, but flushes neither the file size nor the device's cache.
+fn flush(db: &sled::Db, folder: &Path) -> Result<i64, StorageError> {
+    db.flush().map_err(|error| engine_error(folder, error))?;
+    Ok(db.context.pagecache.log.stable_offset())
+}
+
+/// Durably removes files that could keep sled from opening the database.
 ///
 /// - Its snapshots, which [`anchor`] makes unnecessary. If a process dies during its first batch, sled finds the end of
 ///   its log before the snapshot's position, reports corruption, and never opens again.
+/// - The checkpoint, whose segment sled may erase on opening.
 /// - Its settings, while the data file is empty. They are written in two parts and not synced, so a power loss during
 ///   the first start can leave half of them, which sled refuses. No data was written then; if some was, the
 ///   `acknowledged` file detects the loss.
-fn remove_stale_files(folder: &Path) -> Result<(), StorageError> {
+pub(super) fn remove_stale_files(folder: &Path) -> Result<(), StorageError> {
     let path = folder.join("db");
     let bytes = match std::fs::metadata(&path) {
         Ok(metadata) => metadata.len(),
@@ -160,7 +188,7 @@ fn remove_stale_files(folder: &Path) -> Result<(), StorageError> {
             SystemDisk.remove(&folder.join(name))?;
         }
     }
-    Ok(())
+    SystemDisk.sync_folder(folder)
 }
 
 /// Converts a sled error to a `StorageError`.

@@ -8,7 +8,6 @@ use crate::engine::Bounds;
 use crate::queued_engine::GroupWriter;
 use crate::sled_engine::Shared;
 use crate::sled_engine::batches::{BATCH_KEYS, Batches};
-use crate::sled_engine::store::SyncFile;
 use crate::sync_times::SyncTimer;
 
 /// How many purged keys may be deleted between two group commits. After a large commit, the limit rises to twice the
@@ -19,7 +18,6 @@ const SWEEP_KEYS: usize = 128;
 
 pub(super) struct Writer {
     shared: Arc<Shared>,
-    sync: SyncFile,
     syncs: Arc<SyncTimer>,
     write_number: u64,
     /// The index after the last record.
@@ -33,16 +31,10 @@ pub(super) struct Writer {
 }
 
 impl Writer {
-    pub(super) fn new(
-        shared: Arc<Shared>,
-        sync: SyncFile,
-        syncs: Arc<SyncTimer>,
-        write_number: u64,
-        bounds: Bounds,
-    ) -> Self {
+    pub(super) fn new(shared: Arc<Shared>, syncs: Arc<SyncTimer>, write_number: u64, bounds: Bounds) -> Self {
         // An earlier process may have exited before it deleted all purged records.
         let (next, start) = (bounds.next(), bounds.first);
-        Self { shared, sync, syncs, write_number, next, start, unswept: true, sweep_keys: SWEEP_KEYS }
+        Self { shared, syncs, write_number, next, start, unswept: true, sweep_keys: SWEEP_KEYS }
     }
 
     fn removal(&self) -> RwLockWriteGuard<'_, ()> {
@@ -54,17 +46,16 @@ impl GroupWriter for Writer {
     fn write(&mut self, changes: &[Change]) -> Result<u64, StorageError> {
         let number = self.write_number + 1;
         let batches = Batches::of(changes, number, self.next);
-        let (puts, next, bytes) = (batches.puts, batches.next, batches.bytes);
-        let removal = batches.removes.then(|| self.removal());
-        for batch in batches.into_batches() {
-            self.shared.store.apply(batch)?;
+        let Batches { puts, next, bytes, removes, .. } = batches;
+        let (store, mut batches) = (&self.shared.store, batches.into_batches().into_iter().peekable());
+        while let Some(batch) = batches.next() {
+            store.guarded(|| {
+                let removal = removes.then(|| self.removal());
+                store.apply(batch)?;
+                drop(removal);
+                if batches.peek().is_none() { self.syncs.time(bytes, || store.sync()) } else { Ok(()) }
+            })?;
         }
-        drop(removal);
-        self.syncs.time(bytes, || {
-            self.shared.store.flush()?;
-            let file = || self.shared.store.folder().join("db");
-            (self.sync)().map_err(|error| StorageError::io(&file(), "syncing", error))
-        })?;
         (self.write_number, self.next) = (number, next);
         for change in changes {
             if let Change::Purge(start) = change {

@@ -4,7 +4,7 @@ use std::path::Path;
 
 use tempfile::TempDir;
 
-use super::{folder, open, record, records, tamper, wait};
+use super::{copy_of, folder, open, record, records, tamper, wait};
 use crate::engine::{Fact, LogEngine};
 use crate::error::{Damage, Item, StorageError};
 use crate::sled_engine::SledEngine;
@@ -150,17 +150,6 @@ fn written() -> TempDir {
     wait(|done| engine.save_vote(b"vote".to_vec(), done)).unwrap();
     wait(|done| engine.save_fact(Fact::Committed, b"9".to_vec(), done)).unwrap();
     folder
-}
-
-fn copy_of(original: &TempDir) -> TempDir {
-    let copy = folder();
-    for entry in std::fs::read_dir(original.path()).unwrap() {
-        let entry = entry.unwrap();
-        if entry.file_type().unwrap().is_file() {
-            std::fs::copy(entry.path(), copy.path().join(entry.file_name())).unwrap();
-        }
-    }
-    copy
 }
 
 /// A log with a history of appends, purges and votes, so that sled's file has live, dead and rewritten pages.

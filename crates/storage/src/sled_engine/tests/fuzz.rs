@@ -1,9 +1,11 @@
-//! Fuzzes the decoders of sled keys and values, and of the `acknowledged` file.
+//! Fuzzes the decoders of sled messages, keys and values, and of the `acknowledged` file.
 
 use antfarm_fuzzing::Target;
 
+use super::boundaries::{BATCH, message};
 use crate::acknowledged;
 use crate::error::Item;
+use crate::sled_engine::data_file::{Message, SEGMENT_BYTES};
 use crate::sled_engine::value::{self, PieceHead};
 
 const FOLDER: &str = env!("CARGO_MANIFEST_DIR");
@@ -39,4 +41,17 @@ fn fuzzed_files_that_track_acknowledged_writes_are_rejected_or_round_trip() {
     Target::new(FOLDER, "numbers_of_acknowledged_writes")
         .sample(acknowledged::encode(4_711))
         .run(|bytes| acknowledged::decode(bytes).ok(), |bytes, number| assert_eq!(acknowledged::encode(number), bytes));
+}
+
+#[test]
+fn fuzzed_sled_messages_are_rejected_or_end_within_their_input() {
+    Target::new(FOLDER, "sled_messages").sample(message(BATCH, &4_711_i64.to_le_bytes())).run(
+        |bytes| Message::decode(bytes, 0),
+        |bytes, message| {
+            let own = &bytes[..message.bytes as usize];
+            assert!(Message::decode(own, 0).is_some());
+            assert!(Message::decode(&own[..own.len() - 1], 0).is_none());
+            assert!(Message::decode(own, SEGMENT_BYTES.into()).is_none());
+        },
+    );
 }

@@ -1,10 +1,15 @@
 //! Tests that the engine opens after crashes from which sled alone would not recover.
 
 use std::fs;
-use std::path::Path;
 
-use super::{folder, open, record, records, tamper, wait};
+use tempfile::TempDir;
+
+use super::{copy_of, folder, open, record, records, tamper, wait};
 use crate::engine::LogEngine;
+use crate::sled_engine::anchor;
+use crate::sled_engine::store::remove_stale_files;
+
+const SEGMENT_BYTES: usize = 512 << 10;
 
 #[test]
 fn earlier_records_survive_if_the_first_write_after_reopening_the_log_is_torn() {
@@ -13,8 +18,7 @@ fn earlier_records_survive_if_the_first_write_after_reopening_the_log_is_torn() 
     wait(|done| engine.append(records(0..5), done)).unwrap();
     drop(engine);
     drop(open(&before));
-    let after = folder();
-    copy(before.path(), after.path());
+    let after = copy_of(&before);
     let engine = open(&after);
     wait(|done| engine.append(vec![record(5, &[7; 3000]), record(6, &[8; 3000])], done)).unwrap();
     drop(engine);
@@ -23,8 +27,7 @@ fn earlier_records_survive_if_the_first_write_after_reopening_the_log_is_torn() 
     let last = old.iter().zip(&new).rposition(|(old, new)| old != new).unwrap();
 
     for arrived in (first..last).step_by(8) {
-        let torn = folder();
-        copy(before.path(), torn.path());
+        let torn = copy_of(&before);
         fs::write(torn.path().join("db"), [&new[..arrived], &old[arrived..]].concat()).unwrap();
         let engine = open(&torn);
         let found = engine.read(0, u64::MAX, usize::MAX).unwrap();
@@ -46,20 +49,35 @@ fn the_log_opens_after_a_power_cut_during_its_creation() {
     }
 }
 
-/// Repeatedly rewriting one record leaves whole sled segments without a live page, including the segment from which
-/// sled's recovery starts.
 #[test]
 fn reopening_repeatedly_without_writing_loses_no_records() {
+    // As if a release that moves the anchor afterwards had died right after sled's own recovery.
+    assert_rewritten_log_survives(|folder| tamper(folder, |_| {}));
+}
+
+#[test]
+fn a_power_cut_while_opening_loses_no_records_even_if_the_snapshot_is_lost() {
+    assert_rewritten_log_survives(|folder| {
+        anchor::advance(folder.path()).unwrap();
+        remove_stale_files(folder.path()).unwrap();
+        tamper(folder, |_| {});
+        remove_stale_files(folder.path()).unwrap(); // sled does not sync the name of its new snapshot
+    });
+}
+
+/// Repeatedly rewriting one record leaves whole sled segments without a live page, including the segment from which
+/// sled's recovery starts.
+fn assert_rewritten_log_survives(interrupted_start: impl Fn(&TempDir)) {
     let folder = folder();
     for round in 0..16 {
         let written = vec![record(0, &[round; 4_000])];
         let engine = open(&folder);
-        for _ in 0..60 {
+        for _ in 0..60 + 10 * round {
             wait(|done| engine.truncate_after(None, done)).unwrap();
             wait(|done| engine.append(written.clone(), done)).unwrap();
         }
         drop(engine);
-        tamper(&folder, |_| {}); // as if a process had died right after sled's own recovery
+        interrupted_start(&folder);
         for _ in 0..2 {
             assert_eq!(open(&folder).read(0, u64::MAX, usize::MAX).unwrap(), written, "round {round}");
         }
@@ -70,7 +88,6 @@ fn reopening_repeatedly_without_writing_loses_no_records() {
 /// position.
 #[test]
 fn a_torn_rewrite_of_a_sled_segment_header_loses_no_records() {
-    const SEGMENT_BYTES: usize = 512 << 10;
     let folder = folder();
     let written: Vec<_> = (0..30).map(|index| record(index, &vec![7; 40_000])).collect();
     let engine = open(&folder);
@@ -84,19 +101,9 @@ fn a_torn_rewrite_of_a_sled_segment_header_loses_no_records() {
     let is_rewritten = |at: &usize| old[*at..][..20] != new[*at..][..20] && old[*at..][4..12] == new[*at..][4..12];
     let anchor = (0..old.len()).step_by(SEGMENT_BYTES).find(is_rewritten).expect("opening moved the anchor");
     for kept in [1, 4, 13] {
-        let (torn, mut bytes) = (super::folder(), new.clone());
+        let (torn, mut bytes) = (copy_of(&folder), new.clone());
         bytes[anchor + kept..anchor + 20].copy_from_slice(&old[anchor + kept..anchor + 20]);
-        copy(folder.path(), torn.path());
         fs::write(torn.path().join("db"), bytes).unwrap();
         assert_eq!(open(&torn).read(0, u64::MAX, usize::MAX).unwrap(), written, "torn after {kept} bytes");
-    }
-}
-
-fn copy(from: &Path, to: &Path) {
-    for entry in fs::read_dir(from).unwrap() {
-        let entry = entry.unwrap();
-        if entry.file_type().unwrap().is_file() {
-            fs::copy(entry.path(), to.join(entry.file_name())).unwrap();
-        }
     }
 }

@@ -45,7 +45,7 @@ fn a_log_survives_a_series_of_random_power_cuts() {
 }
 
 #[test]
-#[ignore = "takes minutes"]
+#[ignore = "long: thousands of recoveries"]
 fn long_check_a_log_survives_many_random_power_cuts() {
     survive_power_cuts(2_000);
 }

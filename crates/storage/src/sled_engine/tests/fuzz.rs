@@ -43,15 +43,23 @@ fn fuzzed_files_that_track_acknowledged_writes_are_rejected_or_round_trip() {
         .run(|bytes| acknowledged::decode(bytes).ok(), |bytes, number| assert_eq!(acknowledged::encode(number), bytes));
 }
 
+/// Rewrites the input as a message with a valid length and checksum. It keeps the kind, and the bytes after a short header.
+fn repair_message(bytes: &mut Vec<u8>) {
+    *bytes = message(bytes.get(4).copied().unwrap_or(BATCH), bytes.get(8..).unwrap_or_default());
+}
+
 #[test]
 fn fuzzed_sled_messages_are_rejected_or_end_within_their_input() {
-    Target::new(FOLDER, "sled_messages").sample(message(BATCH, &4_711_i64.to_le_bytes())).run(
-        |bytes| Message::decode(bytes, 0),
-        |bytes, message| {
-            let own = &bytes[..message.bytes as usize];
-            assert!(Message::decode(own, 0).is_some());
-            assert!(Message::decode(&own[..own.len() - 1], 0).is_none());
-            assert!(Message::decode(own, SEGMENT_BYTES.into()).is_none());
-        },
-    );
+    Target::new(FOLDER, "sled_messages")
+        .sample(message(BATCH, &4_711_i64.to_le_bytes()))
+        .repaired_by(repair_message)
+        .run(
+            |bytes| Message::decode(bytes, 0),
+            |bytes, message| {
+                let own = &bytes[..message.bytes as usize];
+                assert!(Message::decode(own, 0).is_some());
+                assert!(Message::decode(&own[..own.len() - 1], 0).is_none());
+                assert!(Message::decode(own, SEGMENT_BYTES.into()).is_none());
+            },
+        );
 }

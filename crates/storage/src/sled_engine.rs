@@ -58,16 +58,15 @@ impl SledEngine {
         replace: impl FnOnce(SyncFile) -> SyncFile,
     ) -> Result<QueuedEngine, StorageError> {
         EngineName::Sled.check(&SystemDisk, folder)?;
-        let store = SledStore::open(folder, replace)?;
+        let syncs = Arc::new(SyncTimer::default());
+        let store = SledStore::open(folder, Arc::clone(&syncs), replace)?;
         // sled opens some damaged files and panics only when it reads a missing page. Recovery reads every live record,
         // so catch that panic here.
         let recovered = catch_unwind(AssertUnwindSafe(|| recovery::recover(&store)));
         let (view, write_number) = recovered.map_err(|_| StorageError::damaged(folder, Damage::Engine))??;
         let acknowledged = Acknowledged::open(&SystemDisk, folder, write_number)?;
-        let syncs = Arc::new(SyncTimer::default());
         let shared = Arc::new(Shared { removal: RwLock::new(()), store });
-        let writer = Writer::new(Arc::clone(&shared), Arc::clone(&syncs), write_number, view.bounds());
-        let writer = Box::new(writer);
+        let writer = Box::new(Writer::new(Arc::clone(&shared), write_number, view.bounds()));
         QueuedEngine::with_thread(Opened { folder, view, store: shared, writer, acknowledged, syncs })
     }
 }

@@ -61,11 +61,17 @@ impl SyncTimer {
 
     /// Runs and times a sync of `bytes`. A failed sync is not recorded, because it stops the engine.
     pub(crate) fn time<E>(&self, bytes: u64, sync: impl FnOnce() -> Result<(), E>) -> Result<(), E> {
-        let Some(clock) = self.clock.get() else { return sync() };
+        self.time_if_synced(bytes, || sync().map(|()| true))
+    }
+
+    /// Like [`SyncTimer::time`], for an operation that returns whether it synced.
+    pub(crate) fn time_if_synced<E>(&self, bytes: u64, operation: impl FnOnce() -> Result<bool, E>) -> Result<(), E> {
+        let Some(clock) = self.clock.get() else { return operation().map(drop) };
         let started_at = clock();
-        sync()?;
-        let took = clock().saturating_sub(started_at);
-        self.times.lock().unwrap_or_else(PoisonError::into_inner).add(bytes, took);
+        if operation()? {
+            let took = clock().saturating_sub(started_at);
+            self.times.lock().unwrap_or_else(PoisonError::into_inner).add(bytes, took);
+        }
         Ok(())
     }
 }

@@ -4,6 +4,7 @@ use std::fs::{File, TryLockError};
 use std::io;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::time::Duration;
 
 use sled::Batch;
@@ -15,6 +16,7 @@ use crate::sled_engine::anchor;
 use crate::sled_engine::checkpoint::{Checkpoint, SyncFile};
 use crate::sled_engine::records::Records;
 use crate::sled_engine::value::{LOG_PREFIX, piece_key};
+use crate::sync_times::SyncTimer;
 
 /// sled's cache capacity. sled is known to use several times as much memory.
 const CACHE_BYTES: u64 = 8 << 20;
@@ -24,6 +26,7 @@ pub(super) struct SledStore {
     db: sled::Db,
     folder: PathBuf,
     checkpoint: Checkpoint,
+    syncs: Arc<SyncTimer>,
     // Drop order matters: the database closes first, this guard waits until sled releases its file, and then the lock
     // is released.
     _close_guard: CloseGuard,
@@ -65,7 +68,11 @@ impl SledStore {
     ///
     /// sled never syncs its directory. A killed process may also have left unsynced writes that are still readable;
     /// they must be made durable before they are used.
-    pub(super) fn open(folder: &Path, replace: impl FnOnce(SyncFile) -> SyncFile) -> Result<Self, StorageError> {
+    pub(super) fn open(
+        folder: &Path,
+        syncs: Arc<SyncTimer>,
+        replace: impl FnOnce(SyncFile) -> SyncFile,
+    ) -> Result<Self, StorageError> {
         SystemDisk.create_folders(folder)?;
         let lock = SystemDisk.lock(&folder.join("lock"))?;
         anchor::advance(folder)?;
@@ -86,7 +93,14 @@ impl SledStore {
         let file = synced("db")?;
         let checkpoint = Checkpoint::create(folder, position, replace(Box::new(move || file.sync_data())))?;
         SystemDisk.sync_folder(folder_of(folder))?;
-        Ok(Self { db, folder: folder.to_owned(), checkpoint, _close_guard: CloseGuard::of(folder)?, _lock: lock })
+        Ok(Self {
+            db,
+            folder: folder.to_owned(),
+            checkpoint,
+            syncs,
+            _close_guard: CloseGuard::of(folder)?,
+            _lock: lock,
+        })
     }
 
     /// Runs `access` and then updates the checkpoint. Every read and write of the database must go through here.
@@ -97,9 +111,11 @@ impl SledStore {
     pub(super) fn guarded<T>(&self, access: impl FnOnce() -> Result<T, StorageError>) -> Result<T, StorageError> {
         let _pinned = sled::pin();
         let result = access();
-        let update =
-            |position| if self.checkpoint.is_behind(position) { self.checkpoint.sync(position) } else { Ok(()) };
-        let updated = flush(&self.db, &self.folder).and_then(update);
+        // A group commit's bytes are counted once, by its last sync.
+        let updated = self.syncs.time_if_synced(0, || {
+            let position = flush(&self.db, &self.folder)?;
+            if self.checkpoint.is_behind(position) { self.checkpoint.sync(position).map(|()| true) } else { Ok(false) }
+        });
         result.and_then(|value| updated.map(|()| value))
     }
 
@@ -112,9 +128,9 @@ impl SledStore {
         self.db.apply_batch(batch).map_err(|error| engine_error(&self.folder, error))
     }
 
-    /// Makes all applied batches durable.
-    pub(super) fn sync(&self) -> Result<(), StorageError> {
-        self.checkpoint.sync(flush(&self.db, &self.folder)?)
+    /// Makes all applied batches durable. `bytes` is their size, for the statistics.
+    pub(super) fn sync(&self, bytes: u64) -> Result<(), StorageError> {
+        self.syncs.time(bytes, || self.checkpoint.sync(flush(&self.db, &self.folder)?))
     }
 
     pub(super) fn value(&self, key: &[u8]) -> Result<Option<sled::IVec>, StorageError> {

@@ -18,6 +18,7 @@ mod golden;
 mod interrupted;
 mod power_cuts;
 mod restart;
+mod syncs;
 
 /// Changes the database directly, bypassing the engine. Deletes the checkpoint, which would become stale.
 fn tamper(folder: &TempDir, change: impl FnOnce(&sled::Db)) {
@@ -44,6 +45,11 @@ fn copy_of(original: impl AsRef<Path>) -> TempDir {
         }
     }
     copy
+}
+
+/// The content of sled's file.
+fn data(folder: &TempDir) -> Vec<u8> {
+    fs::read(folder.path().join("db")).unwrap()
 }
 
 fn open(folder: impl AsRef<Path>) -> QueuedEngine {

@@ -8,17 +8,15 @@ use crate::engine::Bounds;
 use crate::queued_engine::GroupWriter;
 use crate::sled_engine::Shared;
 use crate::sled_engine::batches::{BATCH_KEYS, Batches};
-use crate::sync_times::SyncTimer;
 
 /// How many purged keys may be deleted between two group commits. After a large commit, the limit rises to twice the
 /// number of keys that the commit inserted.
 ///
-/// Each deletion takes sled about ten microseconds, which delays the next commit.
+/// The next commit waits for the deletions, about ten microseconds each, and for their flush.
 const SWEEP_KEYS: usize = 128;
 
 pub(super) struct Writer {
     shared: Arc<Shared>,
-    syncs: Arc<SyncTimer>,
     write_number: u64,
     /// The index after the last record.
     next: u64,
@@ -31,10 +29,10 @@ pub(super) struct Writer {
 }
 
 impl Writer {
-    pub(super) fn new(shared: Arc<Shared>, syncs: Arc<SyncTimer>, write_number: u64, bounds: Bounds) -> Self {
+    pub(super) fn new(shared: Arc<Shared>, write_number: u64, bounds: Bounds) -> Self {
         // An earlier process may have exited before it deleted all purged records.
         let (next, start) = (bounds.next(), bounds.first);
-        Self { shared, syncs, write_number, next, start, unswept: true, sweep_keys: SWEEP_KEYS }
+        Self { shared, write_number, next, start, unswept: true, sweep_keys: SWEEP_KEYS }
     }
 
     fn removal(&self) -> RwLockWriteGuard<'_, ()> {
@@ -53,7 +51,7 @@ impl GroupWriter for Writer {
                 let removal = removes.then(|| self.removal());
                 store.apply(batch)?;
                 drop(removal);
-                if batches.peek().is_none() { self.syncs.time(bytes, || store.sync()) } else { Ok(()) }
+                if batches.peek().is_none() { store.sync(bytes) } else { Ok(()) }
             })?;
         }
         (self.write_number, self.next) = (number, next);
@@ -67,7 +65,8 @@ impl GroupWriter for Writer {
         Ok(number)
     }
 
-    /// Deletes some purged records. No sync is needed, because records that reappear after a crash are deleted again.
+    /// Deletes some purged records and flushes. It syncs only if the checkpoint must move: records that reappear after
+    /// a crash are deleted again.
     fn remove_purged(&mut self) -> Result<bool, StorageError> {
         let mut keys = std::mem::replace(&mut self.sweep_keys, SWEEP_KEYS);
         while self.unswept && keys > 0 {

@@ -5,7 +5,7 @@ use std::fs;
 use sled::Serialize;
 use tempfile::TempDir;
 
-use super::{folder, open, records, remove_checkpoint, wait};
+use super::{data, folder, open, records, remove_checkpoint, wait};
 use crate::engine::LogEngine;
 use crate::error::{Damage, StorageError};
 use crate::sled_engine::SledEngine;
@@ -39,10 +39,10 @@ fn a_lost_segment_after_the_checkpoint_is_the_end_of_the_log() {
 fn without_a_checkpoint_a_lost_stable_segment_is_reported_and_the_file_is_kept() {
     let folder = log_without_second_segment();
     remove_checkpoint(&folder);
-    let before = fs::read(folder.path().join("db")).unwrap();
+    let before = data(&folder);
     let opened = SledEngine::open(folder.path());
     assert!(matches!(opened, Err(StorageError::Damaged { what: Damage::Engine, .. })), "{opened:?}");
-    assert!(fs::read(folder.path().join("db")).unwrap() == before);
+    assert!(data(&folder) == before);
 }
 
 /// Encodes a message of the first segment.
@@ -59,7 +59,7 @@ fn log_ending_at(end: usize, rest: &[u8]) -> TempDir {
     let engine = open(&folder);
     wait(|done| engine.append(records(0..5), done)).unwrap();
     drop(engine);
-    let mut bytes = fs::read(folder.path().join("db")).unwrap();
+    let mut bytes = data(&folder);
     bytes.extend(message(CANCELLED, &vec![0; end - bytes.len() - FILLER_HEADER_BYTES]));
     assert_eq!(bytes.len(), end);
     fs::write(folder.path().join("db"), [&bytes, rest].concat()).unwrap();

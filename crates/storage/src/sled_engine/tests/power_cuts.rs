@@ -6,7 +6,7 @@ use std::sync::mpsc::{Receiver, channel};
 use antfarm_testkit::Random;
 use tempfile::TempDir;
 
-use super::{copy_of, folder, open, record, wait};
+use super::{copy_of, data, folder, open, record, wait};
 use crate::QueuedEngine;
 use crate::engine::{LogEngine, Record};
 use crate::sled_engine::SledEngine;
@@ -120,10 +120,6 @@ fn open_observed(folder: &TempDir) -> (QueuedEngine, Receiver<TempDir>) {
         })
     });
     (engine.unwrap(), copies)
-}
-
-fn data(folder: &TempDir) -> Vec<u8> {
-    fs::read(folder.path().join("db")).unwrap()
 }
 
 fn with_data(folder: &TempDir, data: &[u8]) -> TempDir {

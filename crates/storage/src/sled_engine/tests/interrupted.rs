@@ -4,12 +4,11 @@ use std::fs;
 
 use tempfile::TempDir;
 
-use super::{copy_of, folder, open, record, records, tamper, wait};
+use super::{copy_of, data, folder, open, record, records, tamper, wait};
 use crate::engine::LogEngine;
 use crate::sled_engine::anchor;
+use crate::sled_engine::data_file::SEGMENT_BYTES;
 use crate::sled_engine::store::remove_stale_files;
-
-const SEGMENT_BYTES: usize = 512 << 10;
 
 #[test]
 fn earlier_records_survive_if_the_first_write_after_reopening_the_log_is_torn() {
@@ -22,7 +21,7 @@ fn earlier_records_survive_if_the_first_write_after_reopening_the_log_is_torn() 
     let engine = open(&after);
     wait(|done| engine.append(vec![record(5, &[7; 3000]), record(6, &[8; 3000])], done)).unwrap();
     drop(engine);
-    let [old, new] = [&before, &after].map(|folder| fs::read(folder.path().join("db")).unwrap());
+    let [old, new] = [&before, &after].map(data);
     let first = old.iter().zip(&new).position(|(old, new)| old != new).unwrap();
     let last = old.iter().zip(&new).rposition(|(old, new)| old != new).unwrap();
 
@@ -85,7 +84,7 @@ fn assert_rewritten_log_survives(interrupted_start: impl Fn(&TempDir)) {
 }
 
 /// Opening the engine rewrites the header of a live segment in place, which changes the header's checksum and stable
-/// position.
+/// position. The header can tear only until it is synced, before anything else is written to the log.
 #[test]
 fn a_torn_rewrite_of_a_sled_segment_header_loses_no_records() {
     let folder = folder();
@@ -95,15 +94,21 @@ fn a_torn_rewrite_of_a_sled_segment_header_loses_no_records() {
         wait(|done| engine.append(vec![one.clone()], done)).unwrap();
     }
     drop(engine);
-    let old = fs::read(folder.path().join("db")).unwrap();
-    drop(open(&folder));
-    let new = fs::read(folder.path().join("db")).unwrap();
+    let old = data(&folder);
+    anchor::advance(folder.path()).unwrap();
+    let new = data(&folder);
+    // A release that moves the anchor after sled's recovery leaves sled's snapshot, and no checkpoint.
+    let released = copy_of(&folder);
+    remove_stale_files(released.path()).unwrap();
+    tamper(&released, |_| {});
     let is_rewritten = |at: &usize| old[*at..][..20] != new[*at..][..20] && old[*at..][4..12] == new[*at..][4..12];
-    let anchor = (0..old.len()).step_by(SEGMENT_BYTES).find(is_rewritten).expect("opening moved the anchor");
+    let anchor = (0..old.len()).step_by(SEGMENT_BYTES as usize).find(is_rewritten).expect("opening moved the anchor");
     for kept in [1, 4, 13] {
-        let (torn, mut bytes) = (copy_of(&folder), new.clone());
+        let mut bytes = new.clone();
         bytes[anchor + kept..anchor + 20].copy_from_slice(&old[anchor + kept..anchor + 20]);
-        fs::write(torn.path().join("db"), bytes).unwrap();
-        assert_eq!(open(&torn).read(0, u64::MAX, usize::MAX).unwrap(), written, "torn after {kept} bytes");
+        for torn in [&folder, &released].map(copy_of) {
+            fs::write(torn.path().join("db"), &bytes).unwrap();
+            assert_eq!(open(&torn).read(0, u64::MAX, usize::MAX).unwrap(), written, "torn after {kept} bytes");
+        }
     }
 }

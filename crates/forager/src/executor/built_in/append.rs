@@ -64,15 +64,16 @@ pub(super) async fn append(job: &Job, context: &Context) -> Outcome {
         let message = format!("{} is not in a directory that this forager lists in `append_dirs`", args.path.display());
         return failed(FailureKind::NotStarted, message);
     }
-    if let Err(error) = write(job, context, &args.path, "start") {
-        return failed(FailureKind::NotStarted, error.to_string());
+    let (disk, path) = (context.disk.as_ref(), &args.path);
+    let line = encode_line(job, context, "start");
+    let started = if args.guard { start_guarded(job, disk, path, &line).await } else { write(disk, path, &line) };
+    let started = started.unwrap_or_else(|error| failed(FailureKind::NotStarted, error.to_string()));
+    if !matches!(started, Outcome::Succeeded { .. }) {
+        return started;
     }
     tokio::time::sleep(Duration::from_millis(args.ms)).await;
-    let ended = if args.guard {
-        end_guarded(job, context, &args.path).await
-    } else {
-        write(job, context, &args.path, "end").map(|()| succeeded())
-    };
+    let line = encode_line(job, context, "end");
+    let ended = if args.guard { write_fenced(job, disk, path, &line).await } else { write(disk, path, &line) };
     ended.unwrap_or_else(|error| failed(FailureKind::Exit, error.to_string()))
 }
 
@@ -87,12 +88,25 @@ fn is_below(path: &Path, directories: &[PathBuf]) -> bool {
     resolved.is_some_and(|path| directories.any(|directory| path.starts_with(directory)))
 }
 
-async fn end_guarded(job: &Job, context: &Context, path: &Path) -> Result<Outcome, StorageError> {
-    let _lock = match lock(context.disk.as_ref(), path).await {
+/// Writes the start line under the lock, so that it cannot come between another attempt's fence check and its write.
+///
+/// A stale start is recorded, because the ledger must show it. An attempt that has to wait checks its fence, because it
+/// can be superseded meanwhile.
+async fn start_guarded(job: &Job, disk: &dyn Disk, path: &Path, line: &[u8]) -> Result<Outcome, StorageError> {
+    match disk.lock(path) {
+        Ok(_lock) => write(disk, path, line),
+        Err(StorageError::Locked { .. }) => write_fenced(job, disk, path, line).await,
+        Err(error) => Err(error),
+    }
+}
+
+/// Waits for the lock, and writes the line unless the ledger has a higher fence for the instance.
+async fn write_fenced(job: &Job, disk: &dyn Disk, path: &Path, line: &[u8]) -> Result<Outcome, StorageError> {
+    let _lock = match lock(disk, path).await {
         Err(error @ StorageError::Locked { .. }) => return Ok(failed(FailureKind::Temporary, error.to_string())),
         lock => lock?,
     };
-    let ledger = context.disk.read(path)?;
+    let ledger = disk.read(path)?;
     if let Some(higher) = higher_fence(&ledger, job) {
         let message = format!(
             "refused by the fence: the ledger has fencing token {higher}, and this attempt has {}",
@@ -100,7 +114,7 @@ async fn end_guarded(job: &Job, context: &Context, path: &Path) -> Result<Outcom
         );
         return Ok(failed(FailureKind::Fenced, message));
     }
-    write(job, context, path, "end").map(|()| succeeded())
+    write(disk, path, line)
 }
 
 async fn lock(disk: &dyn Disk, path: &Path) -> Result<Box<dyn DiskLock>, StorageError> {
@@ -132,7 +146,11 @@ fn higher_fence(ledger: &[u8], job: &Job) -> Option<u64> {
 }
 
 /// Appends one line in a single write, so that concurrent writers do not interleave.
-fn write(job: &Job, context: &Context, path: &Path, event: &'static str) -> Result<(), StorageError> {
+fn write(disk: &dyn Disk, path: &Path, line: &[u8]) -> Result<Outcome, StorageError> {
+    disk.append(path)?.write(line).map(|()| succeeded())
+}
+
+fn encode_line(job: &Job, context: &Context, event: &'static str) -> Vec<u8> {
     let assign = &job.assign;
     let line = Line {
         event,
@@ -147,7 +165,7 @@ fn write(job: &Job, context: &Context, path: &Path, event: &'static str) -> Resu
     };
     let mut bytes = serde_json::to_vec(&line).expect("a ledger line serializes");
     bytes.push(b'\n');
-    context.disk.append(path)?.write(&bytes)
+    bytes
 }
 
 #[cfg(test)]

@@ -2,8 +2,10 @@
 
 #![expect(clippy::wildcard_enum_match_arm, reason = "a test names what it expects, and fails on anything else")]
 
+use std::path::Path;
+
 use antfarm_protocol::{FailureKind, Outcome};
-use antfarm_storage::MemoryDisk;
+use antfarm_storage::{Disk, MemoryDisk};
 
 use super::*;
 use crate::executor::Tool;
@@ -56,31 +58,60 @@ async fn the_sleep_spin_and_append_tools_stop_when_cancelled() {
     }
 }
 
-fn ledger(disk: &MemoryDisk) -> Vec<(String, u64)> {
-    let bytes = antfarm_storage::Disk::read(disk, std::path::Path::new("/l/ledger")).expect("it exists");
+const LEDGER: &str = "/l/ledger";
+
+const GUARDED: &str = r#"{"path": "/l/ledger", "guard": true}"#;
+
+fn harness_on_memory_disk(dir: &Path) -> (Harness, MemoryDisk) {
+    let disk = MemoryDisk::new();
+    disk.create_folders(Path::new("/l")).expect("a memory disk accepts writes");
+    (Harness::on(Arc::new(disk.clone()), dir), disk)
+}
+
+/// The event and the fence of each line.
+fn ledger(disk: &MemoryDisk) -> Vec<String> {
+    let bytes = disk.read(Path::new(LEDGER)).expect("it exists");
     let lines = std::str::from_utf8(&bytes).expect("JSON is UTF-8").lines();
     let lines = lines.map(|line| serde_json::from_str::<serde_json::Value>(line).expect("each line is JSON"));
-    lines
-        .map(|line| (line["event"].as_str().expect("a text").to_owned(), line["fence"].as_u64().expect("a number")))
-        .collect()
+    lines.map(|line| format!("{} {}", line["event"].as_str().expect("a text"), line["fence"])).collect()
 }
 
 #[tokio::test]
 async fn the_append_tool_refuses_a_stale_fencing_token_when_its_guard_argument_is_true() {
     let dir = tempfile::tempdir().expect("a temporary directory");
-    let disk = MemoryDisk::new();
-    antfarm_storage::Disk::create_folders(&disk, std::path::Path::new("/l")).expect("a memory disk accepts writes");
-    let harness = Harness::on(Arc::new(disk.clone()), dir.path());
-    let args = "{\"path\": \"/l/ledger\", \"guard\": true}";
-    assert_eq!(harness.end(tool("append"), assign(5, args)).await, result("null"));
-    let (kind, message) = failure(harness.end(tool("append"), assign(4, args)).await);
+    let (harness, disk) = harness_on_memory_disk(dir.path());
+    assert_eq!(harness.end(tool("append"), assign(5, GUARDED)).await, result("null"));
+    let (kind, message) = failure(harness.end(tool("append"), assign(4, GUARDED)).await);
     assert_eq!(kind, FailureKind::Fenced);
     assert!(message.contains("the ledger has fencing token 5, and this attempt has 4"), "{message}");
-    let mut elsewhere = assign(3, args);
+    let mut elsewhere = assign(3, GUARDED);
     elsewhere.attempt.index = 0;
     assert_eq!(harness.end(tool("append"), elsewhere).await, result("null"), "another instance has a fence of its own");
-    let lines: Vec<_> = ledger(&disk).into_iter().map(|(event, fence)| format!("{event} {fence}")).collect();
-    assert_eq!(lines, ["start 5", "end 5", "start 4", "start 3", "end 3"]);
+    assert_eq!(ledger(&disk), ["start 5", "end 5", "start 4", "start 3", "end 3"]);
     let (kind, _) = failure(harness.end(tool("append"), assign(6, "{\"path\": \"ledger\"}")).await);
     assert_eq!(kind, FailureKind::NotStarted, "a relative path is refused");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_guarded_append_does_not_start_while_another_attempt_holds_the_ledgers_lock() {
+    let cases: [(u64, u64, Option<FailureKind>, &[&str]); 3] = [
+        (6, 1, None, &["end 5", "start 6", "end 6"]),
+        (4, 1, Some(FailureKind::Fenced), &["end 5"]),
+        (6, 30, Some(FailureKind::Temporary), &["end 5"]),
+    ];
+    for (fence, pause_seconds, kind, lines) in cases {
+        let dir = tempfile::tempdir().expect("a temporary directory");
+        let (harness, disk) = harness_on_memory_disk(dir.path());
+        // The test acts as an attempt with fence 5 that is paused between its fence check and its write.
+        let lock = disk.lock(Path::new(LEDGER)).expect("it is free");
+        let mut attempt = harness.start(tool("append"), assign(fence, GUARDED));
+        tokio::time::sleep(Duration::from_secs(pause_seconds)).await;
+        let line = serde_json::json!({"event": "end", "graph": "g", "node": "n", "index": 3, "fence": 5});
+        let mut file = disk.append(Path::new(LEDGER)).expect("it opens");
+        file.write(format!("{line}\n").as_bytes()).expect("it is writable");
+        drop(lock);
+        let (end, _) = attempt.end().await;
+        assert_eq!(ledger(&disk), lines);
+        assert_eq!((end != result("null")).then(|| failure(end).0), kind);
+    }
 }

@@ -142,7 +142,7 @@ const CHECKERS: &[Checker] = &[
     s21_results_survive::check,
     s22_lease_order::check,
     s23_irrevocable::check,
-    s24_fences_rise::check,
+    FENCES_RISE,
     s25_capacity::check,
     s26_deadlines::check,
     s27_events::check,
@@ -191,7 +191,7 @@ const ACROSS_CLUSTERS: &[Checker] = &[
     SINGLE_START,
     NO_OVERLAP,
     s23_irrevocable::check,
-    s24_fences_rise::check,
+    FENCES_RISE,
     s24_fences_rise::check_restores,
     s35_concurrency::check,
     s36_rate::check,
@@ -202,6 +202,7 @@ const ACROSS_CLUSTERS: &[Checker] = &[
 
 const FENCING: Checker = |evidence| check_ledger_and_foragers(evidence, s04_fencing::check, facts::fencing);
 const SINGLE_START: Checker = |evidence| check_ledger_and_foragers(evidence, s05_single_start::check, facts::runs);
+const FENCES_RISE: Checker = |evidence| check_ledger_and_foragers(evidence, s24_fences_rise::check, facts::runs);
 
 /// Checks S6 on the ledger only, because a forager records no end for the attempts on a machine that loses power.
 const NO_OVERLAP: Checker =

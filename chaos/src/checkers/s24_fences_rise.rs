@@ -2,22 +2,20 @@
 
 use std::collections::BTreeMap;
 
-use super::Violation;
-use crate::history::{Evidence, LineKind, Tool, What};
+use super::{Fact, Violation};
+use crate::history::{Evidence, What};
 
 const PROPERTY: &str = "S24 fences rise";
 
-/// Checks starts in ledger order. An equal fence is a second start of one attempt, which S5 reports.
-pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
+/// An equal fence is a second start of one attempt, which S5 reports.
+pub(super) fn check(facts: &[Fact]) -> Result<(), Violation> {
     let mut last = BTreeMap::new();
-    for line in evidence.ledger.iter().filter(|line| line.event == LineKind::Start) {
-        if evidence.tool(&line.graph, &line.node).is_some_and(Tool::may_overlap) {
-            continue;
-        }
-        let former = last.insert(line.instance(), line.fence);
-        if let Some(former) = former.filter(|former| *former > line.fence) {
-            let (graph, node, index) = line.instance();
-            let what = format!("{graph}/{node}[{index}] started with fence {} after fence {former}", line.fence);
+    for fact in facts {
+        if let Fact::Started { attempt, may_overlap: false, .. } = fact
+            && let Some(former) = last.insert(attempt.instance, attempt.fence)
+            && former > attempt.fence
+        {
+            let what = format!("{attempt} started after fence {former}");
             return Err(Violation::new(PROPERTY, what));
         }
     }
@@ -41,7 +39,8 @@ pub(super) fn check_restores(evidence: &Evidence) -> Result<(), Violation> {
 
 #[cfg(test)]
 mod tests {
-    use crate::checkers::sample::{assert_violates, change, sample_with};
+    use crate::checkers::sample::{assert_violates, attempt, change, sample_with};
+    use crate::history::AttemptStep;
 
     #[test]
     fn a_later_start_with_a_lower_fence_violates_s24() {
@@ -51,6 +50,14 @@ mod tests {
                 sample.add_event(6, &change("g1", "write", "assigned", Some(6)));
                 sample.run_again("write", 6);
             }),
+        );
+    }
+
+    #[test]
+    fn a_stale_start_that_writes_no_ledger_line_violates_s24() {
+        assert_violates(
+            "S24",
+            &sample_with(|sample| sample.add("forager-1", attempt("write", 6, AttemptStep::Starts { epoch: 2 }))),
         );
     }
 }

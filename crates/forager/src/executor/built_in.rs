@@ -71,7 +71,7 @@ pub(crate) async fn run(tool: BuiltIn, job: &Job, context: &Context, stop: onesh
     let args = &job.assign.work.args;
     let work = async {
         match tool {
-            BuiltIn::Append => append::append(job, context).await,
+            BuiltIn::Append => append::append(job, context).await.err().unwrap_or_else(succeeded),
             BuiltIn::Sleep => {
                 with_args(args, |Milliseconds { ms }| tokio::time::sleep(Duration::from_millis(ms))).await
             }

@@ -7,7 +7,7 @@ use antfarm_protocol::{FailureKind, Outcome};
 use antfarm_storage::{Disk, DiskLock, StorageError};
 use serde::{Deserialize, Serialize};
 
-use super::{failed, read, succeeded};
+use super::{failed, read};
 use crate::executor::{Context, Job};
 
 /// The interval between tries to lock the ledger.
@@ -49,32 +49,23 @@ struct FencedLine<'a> {
     fence: u64,
 }
 
-/// Appends a start line, sleeps, and appends an end line. With `guard`, the end line is refused if the ledger has a
-/// higher fence for the same instance.
-pub(super) async fn append(job: &Job, context: &Context) -> Outcome {
-    let args: Args = match read(&job.assign.work.args) {
-        Ok(args) => args,
-        Err(failed) => return failed,
-    };
+/// Appends a start line, sleeps, and appends an end line. The error is the outcome of the failed attempt.
+pub(super) async fn append(job: &Job, context: &Context) -> Result<(), Outcome> {
+    let args: Args = read(&job.assign.work.args)?;
     if !args.path.is_absolute() {
         let message = format!("`path` must be absolute, but is {}", args.path.display());
-        return failed(FailureKind::NotStarted, message);
+        return Err(failed(FailureKind::NotStarted, message));
     }
     if context.append_dirs.as_ref().is_some_and(|allowed| !is_below(&args.path, allowed)) {
         let message = format!("{} is not in a directory that this forager lists in `append_dirs`", args.path.display());
-        return failed(FailureKind::NotStarted, message);
+        return Err(failed(FailureKind::NotStarted, message));
     }
-    let (disk, path) = (context.disk.as_ref(), &args.path);
-    let line = encode_line(job, context, "start");
-    let started = if args.guard { start_guarded(job, disk, path, &line).await } else { write(disk, path, &line) };
-    let started = started.unwrap_or_else(|error| failed(FailureKind::NotStarted, error.to_string()));
-    if !matches!(started, Outcome::Succeeded { .. }) {
-        return started;
-    }
+    let disk = context.disk.as_ref();
+    // The two timestamps span the whole attempt, including both waits for the lock.
+    let start = encode_line(job, context, "start");
+    write(job, disk, &args, FailureKind::NotStarted, || start).await?;
     tokio::time::sleep(Duration::from_millis(args.ms)).await;
-    let line = encode_line(job, context, "end");
-    let ended = if args.guard { write_fenced(job, disk, path, &line).await } else { write(disk, path, &line) };
-    ended.unwrap_or_else(|error| failed(FailureKind::Exit, error.to_string()))
+    write(job, disk, &args, FailureKind::Exit, || encode_line(job, context, "end")).await
 }
 
 /// Whether the file is below one of the directories, once `..` and symbolic links are resolved.
@@ -88,33 +79,33 @@ fn is_below(path: &Path, directories: &[PathBuf]) -> bool {
     resolved.is_some_and(|path| directories.any(|directory| path.starts_with(directory)))
 }
 
-/// Writes the start line under the lock, so that it cannot come between another attempt's fence check and its write.
+/// Appends one line in a single write, so that concurrent writers do not interleave.
 ///
-/// A stale start is recorded, because the ledger must show it. An attempt that has to wait checks its fence, because it
-/// can be superseded meanwhile.
-async fn start_guarded(job: &Job, disk: &dyn Disk, path: &Path, line: &[u8]) -> Result<Outcome, StorageError> {
-    match disk.lock(path) {
-        Ok(_lock) => write(disk, path, line),
-        Err(StorageError::Locked { .. }) => write_fenced(job, disk, path, line).await,
-        Err(error) => Err(error),
-    }
-}
-
-/// Waits for the lock, and writes the line unless the ledger has a higher fence for the instance.
-async fn write_fenced(job: &Job, disk: &dyn Disk, path: &Path, line: &[u8]) -> Result<Outcome, StorageError> {
-    let _lock = match lock(disk, path).await {
-        Err(error @ StorageError::Locked { .. }) => return Ok(failed(FailureKind::Temporary, error.to_string())),
-        lock => lock?,
+/// With `guard`, the line is refused if the ledger has a higher fence for the instance. The lock covers both the check
+/// and the write, because the forager can be paused between them.
+async fn write(
+    job: &Job,
+    disk: &dyn Disk,
+    args: &Args,
+    io_failure: FailureKind,
+    line: impl FnOnce() -> Vec<u8>,
+) -> Result<(), Outcome> {
+    let to_outcome = |error: StorageError| {
+        let kind = if matches!(error, StorageError::Locked { .. }) { FailureKind::Temporary } else { io_failure };
+        failed(kind, error.to_string())
     };
-    let ledger = disk.read(path)?;
-    if let Some(higher) = higher_fence(&ledger, job) {
+    let lock = if args.guard { Some(lock(disk, &args.path).await.map_err(to_outcome)?) } else { None };
+    let mut file = disk.append(&args.path).map_err(to_outcome)?;
+    if lock.is_some()
+        && let Some(higher) = higher_fence(&disk.read(&args.path).map_err(to_outcome)?, job)
+    {
         let message = format!(
             "refused by the fence: the ledger has fencing token {higher}, and this attempt has {}",
             job.assign.attempt.fence
         );
-        return Ok(failed(FailureKind::Fenced, message));
+        return Err(failed(FailureKind::Fenced, message));
     }
-    write(disk, path, line)
+    file.write(&line()).map_err(to_outcome)
 }
 
 async fn lock(disk: &dyn Disk, path: &Path) -> Result<Box<dyn DiskLock>, StorageError> {
@@ -143,11 +134,6 @@ fn higher_fence(ledger: &[u8], job: &Job) -> Option<u64> {
             && line.index == assign.attempt.index
     });
     same.map(|line| line.fence).filter(|fence| *fence > assign.attempt.fence.0).max()
-}
-
-/// Appends one line in a single write, so that concurrent writers do not interleave.
-fn write(disk: &dyn Disk, path: &Path, line: &[u8]) -> Result<Outcome, StorageError> {
-    disk.append(path)?.write(line).map(|()| succeeded())
 }
 
 fn encode_line(job: &Job, context: &Context, event: &'static str) -> Vec<u8> {

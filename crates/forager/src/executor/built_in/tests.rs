@@ -4,8 +4,10 @@
 
 use std::path::Path;
 
+use antfarm_env::{Env, SystemEnvironment};
 use antfarm_protocol::{FailureKind, Outcome};
 use antfarm_storage::{Disk, MemoryDisk};
+use serde_json::{Value, json};
 
 use super::*;
 use crate::executor::Tool;
@@ -62,18 +64,30 @@ const LEDGER: &str = "/l/ledger";
 
 const GUARDED: &str = r#"{"path": "/l/ledger", "guard": true}"#;
 
+const GUARDED_FOR_FIVE_SECONDS: &str = r#"{"path": "/l/ledger", "guard": true, "ms": 5000}"#;
+
 fn harness_on_memory_disk(dir: &Path) -> (Harness, MemoryDisk) {
     let disk = MemoryDisk::new();
     disk.create_folders(Path::new("/l")).expect("a memory disk accepts writes");
     (Harness::on(Arc::new(disk.clone()), dir), disk)
 }
 
-/// The event and the fence of each line.
-fn ledger(disk: &MemoryDisk) -> Vec<String> {
+fn lines(disk: &MemoryDisk) -> Vec<Value> {
     let bytes = disk.read(Path::new(LEDGER)).expect("it exists");
     let lines = std::str::from_utf8(&bytes).expect("JSON is UTF-8").lines();
-    let lines = lines.map(|line| serde_json::from_str::<serde_json::Value>(line).expect("each line is JSON"));
-    lines.map(|line| format!("{} {}", line["event"].as_str().expect("a text"), line["fence"])).collect()
+    lines.map(|line| serde_json::from_str(line).expect("each line is JSON")).collect()
+}
+
+/// The event and the fence of each line.
+fn ledger(disk: &MemoryDisk) -> Vec<String> {
+    lines(disk).iter().map(|line| format!("{} {}", line["event"].as_str().expect("a text"), line["fence"])).collect()
+}
+
+/// Writes a line as another attempt of the instance that `assign` names.
+fn write_line(disk: &MemoryDisk, event: &str, fence: u64) {
+    let line = json!({"event": event, "graph": "g", "node": "n", "index": 3, "fence": fence});
+    let mut file = disk.append(Path::new(LEDGER)).expect("it opens");
+    file.write(format!("{line}\n").as_bytes()).expect("it is writable");
 }
 
 #[tokio::test]
@@ -87,7 +101,7 @@ async fn the_append_tool_refuses_a_stale_fencing_token_when_its_guard_argument_i
     let mut elsewhere = assign(3, GUARDED);
     elsewhere.attempt.index = 0;
     assert_eq!(harness.end(tool("append"), elsewhere).await, result("null"), "another instance has a fence of its own");
-    assert_eq!(ledger(&disk), ["start 5", "end 5", "start 4", "start 3", "end 3"]);
+    assert_eq!(ledger(&disk), ["start 5", "end 5", "start 3", "end 3"]);
     let (kind, _) = failure(harness.end(tool("append"), assign(6, "{\"path\": \"ledger\"}")).await);
     assert_eq!(kind, FailureKind::NotStarted, "a relative path is refused");
 }
@@ -106,12 +120,46 @@ async fn a_guarded_append_does_not_start_while_another_attempt_holds_the_ledgers
         let lock = disk.lock(Path::new(LEDGER)).expect("it is free");
         let mut attempt = harness.start(tool("append"), assign(fence, GUARDED));
         tokio::time::sleep(Duration::from_secs(pause_seconds)).await;
-        let line = serde_json::json!({"event": "end", "graph": "g", "node": "n", "index": 3, "fence": 5});
-        let mut file = disk.append(Path::new(LEDGER)).expect("it opens");
-        file.write(format!("{line}\n").as_bytes()).expect("it is writable");
+        write_line(&disk, "end", 5);
         drop(lock);
         let (end, _) = attempt.end().await;
         assert_eq!(ledger(&disk), lines);
         assert_eq!((end != result("null")).then(|| failure(end).0), kind);
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_guarded_append_writes_no_end_line_after_a_later_attempt_has_started() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let (harness, disk) = harness_on_memory_disk(dir.path());
+    let mut attempt = harness.start(tool("append"), assign(4, GUARDED_FOR_FIVE_SECONDS));
+    tokio::time::sleep(Duration::from_secs(1)).await;
+    write_line(&disk, "start", 5);
+    assert_eq!(failure(attempt.end().await.0).0, FailureKind::Fenced);
+    assert_eq!(ledger(&disk), ["start 4", "start 5"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_timestamps_of_a_guarded_append_span_its_waits_for_the_lock() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let (harness, disk) = harness_on_memory_disk(dir.path());
+    let env = Env::new(SystemEnvironment::current());
+    // Returns a time during the attempt's wait. Pausing tokio's clock does not pause the wall clock.
+    let hold_lock = async || {
+        let _lock = disk.lock(Path::new(LEDGER)).expect("it is free");
+        tokio::time::sleep(Duration::from_secs(5)).await;
+        let waiting_at = env.wall_ms();
+        while env.wall_ms() <= waiting_at {
+            tokio::task::yield_now().await;
+        }
+        waiting_at
+    };
+    let mut attempt = harness.start(tool("append"), assign(4, GUARDED_FOR_FIVE_SECONDS));
+    let first_wait = hold_lock().await;
+    assert!(disk.read(Path::new(LEDGER)).is_err(), "the start line did not wait");
+    tokio::time::sleep(Duration::from_secs(1)).await;
+    let second_wait = hold_lock().await;
+    assert_eq!(attempt.end().await.0, result("null"));
+    let times: Vec<u64> = lines(&disk).iter().map(|line| line["at"].as_u64().expect("a time")).collect();
+    assert!(times[0] <= first_wait && second_wait < times[1], "{times:?} do not span {first_wait} and {second_wait}");
 }

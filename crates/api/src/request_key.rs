@@ -25,7 +25,7 @@ pub enum InvalidRequestKey {
 }
 
 impl RequestKey {
-    /// The maximum length of a key.
+    /// The maximum length of a key, including any enclosing quotes.
     pub const MAX_BYTES: usize = 255;
 
     const PREFIX: &str = "antfarm.";
@@ -52,7 +52,7 @@ impl FromStr for RequestKey {
     /// Accepts the key with or without double quotes.
     fn from_str(value: &str) -> Result<Self, Self::Err> {
         let text = value.strip_prefix('"').and_then(|rest| rest.strip_suffix('"')).unwrap_or(value);
-        if !(1..=Self::MAX_BYTES).contains(&text.len()) || !text.bytes().all(|byte| (b' '..=b'~').contains(&byte)) {
+        if text.is_empty() || value.len() > Self::MAX_BYTES || !text.bytes().all(|byte| (b' '..=b'~').contains(&byte)) {
             return Err(InvalidRequestKey::Characters);
         }
         let position = text.strip_prefix(Self::PREFIX).map(|rest| {
@@ -89,6 +89,14 @@ mod tests {
         assert_eq!(key.as_str().parse(), Ok(key.clone()));
         assert_eq!(format!("\"{}\"", key.as_str()).parse(), Ok(key));
         assert_eq!("order 17".parse().map(|key: RequestKey| key.position()), Ok(None));
+    }
+
+    #[test]
+    fn enclosing_quotes_count_toward_the_length_limit() {
+        let quoted = |length| format!("\"{}\"", "k".repeat(length)).parse().map(|key: RequestKey| key.as_str().len());
+        assert_eq!(quoted(253), Ok(253));
+        assert_eq!(quoted(254), Err(InvalidRequestKey::Characters));
+        assert!("k".repeat(255).parse::<RequestKey>().is_ok());
     }
 
     #[test]

@@ -14,6 +14,9 @@ use crate::fence::store::Store;
 
 const POINTER: &str = "/reports/daily";
 
+/// moto needs several seconds of CPU time to start, and shares the CPU with all other tests.
+const MOTO_START_TIMEOUT: Duration = Duration::from_mins(10);
+
 /// A curl configuration that signs requests. The servers do not check the secret.
 const SIGNED: &str = "aws-sigv4 = \"aws:amz:us-east-1:s3\"\nuser = \"somebody:secret\"\n";
 
@@ -158,7 +161,7 @@ impl Moto {
         let scratch = Scratch::new();
         scratch.write("curl-config", SIGNED);
         let moto = Self { child, url: format!("http://{address}"), scratch, _ports: ports };
-        wait_until("moto to take a bucket", Duration::from_mins(1), || {
+        wait_until("moto to take a bucket", MOTO_START_TIMEOUT, || {
             let made = moto.curl("/reports", &["--request", "PUT"]);
             ensure!(made.starts_with("HTTP/1.1 200"), "it said {made:?}");
             Ok(())

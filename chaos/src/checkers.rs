@@ -218,12 +218,13 @@ fn check_ledger_and_foragers(
     facts::with_attempt_names(evidence, checked)
 }
 
-/// Runs all checkers that read facts.
+/// Runs all checkers that read only facts.
 pub(crate) fn check_facts(facts: &[Fact]) -> Result<(), Violation> {
     s03_commit_before_dispatch::check(facts)?;
     s04_fencing::check(facts)?;
     s05_single_start::check(facts)?;
-    s06_no_overlap::check(facts)
+    s06_no_overlap::check(facts)?;
+    s24_fences_rise::check(facts)
 }
 
 /// Runs all checkers that read replica states.

@@ -39,8 +39,20 @@ pub(super) fn check_restores(evidence: &Evidence) -> Result<(), Violation> {
 
 #[cfg(test)]
 mod tests {
+    use crate::checkers::s05_single_start::tests::{self as facts, started};
     use crate::checkers::sample::{assert_violates, attempt, change, sample_with};
+    use crate::checkers::{Fact, check_facts};
     use crate::history::AttemptStep;
+
+    #[test]
+    fn the_core_simulators_facts_are_checked_for_s24() {
+        let check = |first, second| {
+            let ended = Fact::Ended { attempt: facts::attempt(0, first), at: 5 };
+            check_facts(&[started(0, first, 0), ended, started(0, second, 6)]).map_err(|it| it.property())
+        };
+        assert_eq!(check(1, 2), Ok(()));
+        assert_eq!(check(2, 1), Err(super::PROPERTY));
+    }
 
     #[test]
     fn a_later_start_with_a_lower_fence_violates_s24() {

@@ -66,9 +66,11 @@ impl FromStr for RequestKey {
 impl fmt::Display for InvalidRequestKey {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Characters => {
-                write!(f, "Idempotency-Key must have 1 to {} printable ASCII characters", RequestKey::MAX_BYTES)
-            }
+            Self::Characters => write!(
+                f,
+                "Idempotency-Key must have 1 to {} printable ASCII characters, including any enclosing quotes",
+                RequestKey::MAX_BYTES
+            ),
             Self::Reserved => f.write_str(
                 "an Idempotency-Key that starts with `antfarm.` must be antfarm.POSITION.TEXT, with a position from GET \
                  /v1/cluster/position",

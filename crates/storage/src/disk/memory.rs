@@ -13,7 +13,7 @@ use crate::disk::{Disk, DiskFile, DiskInodes, DiskLock, DiskReader, DiskSpace, D
 /// An in-memory [`Disk`] for tests and simulation. Clones share the same files.
 ///
 /// It tracks written and synced state separately, for both file contents and directory entries. Only directories
-/// themselves are durable at once.
+/// themselves are durable at once. Unlike on a real disk, a lock needs no directory and creates no file.
 #[derive(Clone, Default)]
 pub struct MemoryDisk(Arc<Mutex<Tree>>);
 

@@ -95,7 +95,7 @@ async fn write(
         failed(kind, error.to_string())
     };
     let lock = if args.guard { Some(lock(disk, &args.path).await.map_err(to_outcome)?) } else { None };
-    let mut file = disk.append(&args.path).map_err(to_outcome)?;
+    let mut file = disk.append(&args.path).map_err(to_outcome)?; // creates a missing ledger before it is read
     if lock.is_some()
         && let Some(higher) = higher_fence(&disk.read(&args.path).map_err(to_outcome)?, job)
     {

@@ -1,6 +1,7 @@
 //! Tests the object store recipe in `docs/fencing.md` against a mock with atomic conditional writes, and against moto's
 //! S3 server.
 
+use std::fs::{self, File};
 use std::path::PathBuf;
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
@@ -156,12 +157,17 @@ impl Moto {
         let address = ports.http(1);
         let mut command = Command::new(program);
         command.args(["--host", "127.0.0.1", "--port", &address.port().to_string()]);
-        let child = command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null()).spawn();
-        let child = child.expect("ANTFARM_MOTO names a program");
         let scratch = Scratch::new();
+        let log = scratch.path("moto.log");
+        let stderr = File::create(&log).expect("the scratch directory is writable");
+        let child = command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(stderr).spawn();
+        let child = child.expect("ANTFARM_MOTO names a program");
         scratch.write("curl-config", SIGNED);
-        let moto = Self { child, url: format!("http://{address}"), scratch, _ports: ports };
+        let mut moto = Self { child, url: format!("http://{address}"), scratch, _ports: ports };
         wait_until("moto to take a bucket", MOTO_START_TIMEOUT, || {
+            if let Some(status) = moto.child.try_wait()? {
+                panic!("moto ended with {status}:\n{}", fs::read_to_string(&log)?);
+            }
             let made = moto.curl("/reports", &["--request", "PUT"]);
             ensure!(made.starts_with("HTTP/1.1 200"), "it said {made:?}");
             Ok(())

@@ -16,8 +16,8 @@ use super::choice::rotated;
 use super::layer::Layer;
 use super::trial::{Found, Verdict};
 
-/// The timeout of a trial. The longest trial, `sim` without a bug, needs about ten minutes of a possibly shared core.
-const TIMEOUT: Duration = Duration::from_hours(1);
+/// Ends a trial that hangs. The longest trial, `sim` without a bug, can need an hour on a slow, shared core.
+const TIMEOUT: Duration = Duration::from_hours(6);
 
 /// The interval between checks of whether a trial has exited.
 const POLL_INTERVAL: Duration = Duration::from_millis(10);

@@ -39,7 +39,7 @@ pub(super) fn check_restores(evidence: &Evidence) -> Result<(), Violation> {
 
 #[cfg(test)]
 mod tests {
-    use crate::checkers::s05_single_start::tests::{self as facts, started};
+    use crate::checkers::s05_single_start::tests::{self as s05_tests, started};
     use crate::checkers::sample::{assert_violates, attempt, change, sample_with};
     use crate::checkers::{Fact, check_facts};
     use crate::history::AttemptStep;
@@ -47,7 +47,7 @@ mod tests {
     #[test]
     fn the_core_simulators_facts_are_checked_for_s24() {
         let check = |first, second| {
-            let ended = Fact::Ended { attempt: facts::attempt(0, first), at: 5 };
+            let ended = Fact::Ended { attempt: s05_tests::attempt(0, first), at: 5 };
             check_facts(&[started(0, first, 0), ended, started(0, second, 6)]).map_err(|it| it.property())
         };
         assert_eq!(check(1, 2), Ok(()));

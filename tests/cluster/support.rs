@@ -5,3 +5,4 @@ pub(crate) mod fixtures;
 pub(crate) mod forking_program;
 mod harness;
 pub(crate) mod output;
+pub(crate) mod server;

@@ -1,17 +1,16 @@
 //! Tests the object store recipe in `docs/fencing.md` against a mock with atomic conditional writes, and against moto's
 //! S3 server.
 
-use std::fs::{self, File};
 use std::path::PathBuf;
-use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
-use antfarm_testkit::{Ports, Random, Scratch, wait_until};
+use antfarm_testkit::{Ports, Random, Scratch};
 use anyhow::ensure;
 
 use crate::fence::fixtures::text;
 use crate::fence::recipe::{program, recipe, with_time_limit};
 use crate::fence::store::Store;
+use crate::support::server::Server;
 
 const POINTER: &str = "/reports/daily";
 
@@ -143,7 +142,7 @@ fn concurrent_publishers_never_lower_the_stored_fence() {
 
 /// A moto server (a mock of S3), which is killed on drop.
 struct Moto {
-    child: Child,
+    process: Option<Server>,
     url: String,
     scratch: Scratch,
     _ports: Ports,
@@ -155,23 +154,17 @@ impl Moto {
         let program = std::env::var_os("ANTFARM_MOTO").expect("set ANTFARM_MOTO to the path of moto_server");
         let ports = Ports::take();
         let address = ports.http(1);
-        let mut command = Command::new(program);
+        let mut command = Server::command(program);
         command.args(["--host", "127.0.0.1", "--port", &address.port().to_string()]);
         let scratch = Scratch::new();
-        let log = scratch.path("moto.log");
-        let stderr = File::create(&log).expect("the scratch directory is writable");
-        let child = command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(stderr).spawn();
-        let child = child.expect("ANTFARM_MOTO names a program");
         scratch.write("curl-config", SIGNED);
-        let mut moto = Self { child, url: format!("http://{address}"), scratch, _ports: ports };
-        wait_until("moto to take a bucket", MOTO_START_TIMEOUT, || {
-            if let Some(status) = moto.child.try_wait()? {
-                panic!("moto ended with {status}:\n{}", fs::read_to_string(&log)?);
-            }
+        let mut moto = Self { process: None, url: format!("http://{address}"), scratch, _ports: ports };
+        let process = Server::start(command, &moto.scratch.path("moto.log"), MOTO_START_TIMEOUT, || {
             let made = moto.curl("/reports", &["--request", "PUT"]);
             ensure!(made.starts_with("HTTP/1.1 200"), "it said {made:?}");
             Ok(())
         });
+        moto.process = Some(process);
         moto
     }
 
@@ -182,13 +175,6 @@ impl Moto {
         command.args(arguments).arg(format!("{}{path}", self.url));
         let output = command.output().expect("there is curl");
         String::from_utf8_lossy(&output.stdout).into_owned()
-    }
-}
-
-impl Drop for Moto {
-    fn drop(&mut self) {
-        let _ = self.child.kill(); // the server may have exited by itself
-        let _ = self.child.wait();
     }
 }
 

@@ -1,16 +1,16 @@
 //! Runs a `SeaweedFS` server on loopback, with one bucket.
 
 use std::collections::BTreeSet;
-use std::fs::{self, File};
+use std::fs;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
 
 use antfarm_testkit::{self as testkit, Ports, Scratch, wait_until};
 use anyhow::ensure;
 use serde_json::json;
 
 use crate::support::fixtures::GRAPH_TIMEOUT;
+use crate::support::server::Server;
 
 pub(super) const BUCKET: &str = "farm";
 pub(super) const ACCESS_KEY: &str = "test-access-key";
@@ -21,7 +21,7 @@ const SERVICES: [&str; 4] = ["master", "volume", "filer", "s3"];
 
 /// An S3 server that requires [`ACCESS_KEY`] and [`SECRET_KEY`]. Dropping it kills it and removes its data.
 pub(super) struct S3Server {
-    process: Option<Child>,
+    process: Option<Server>,
     scratch: Scratch,
     ports: Ports,
     https_ports: Ports,
@@ -44,9 +44,8 @@ impl S3Server {
 
     /// Starts the process on its existing data, and waits until it stores objects.
     pub(super) fn restart(&mut self) {
-        let log = File::options().create(true).append(true).open(self.scratch.path("weed.log")).expect("a log");
-        let mut weed = Command::new("setpriv");
-        weed.args(["--pdeathsig=KILL", "weed", "-logtostderr", "server", "-dir=.", "-master.telemetry=false"])
+        let mut weed = Server::command("weed");
+        weed.args(["-logtostderr", "server", "-dir=.", "-master.telemetry=false"])
             .args(["-ip=127.0.0.1", "-ip.bind=127.0.0.1", "-filer.localSocket=filer.sock", "-s3.localSocket=s3.sock"])
             .args(["-volume.max=100", "-volume.minFreeSpace=0", "-master.electionTimeout=1s"])
             .args(["-s3", "-s3.config=s3.json", "-s3.iam=false", "-s3.port.iceberg=0"])
@@ -58,11 +57,8 @@ impl S3Server {
         }
         weed.env_clear().envs(std::env::var_os("PATH").map(|path| ("PATH", path)));
         weed.env("HOME", self.scratch.folder()).env("TMPDIR", self.scratch.folder());
-        weed.current_dir(self.scratch.folder()).stdin(Stdio::null()).stdout(Stdio::null()).stderr(log);
-        let mut process = weed.spawn().expect("setpriv can be run");
-        wait_until("the S3 server", GRAPH_TIMEOUT, || {
-            let log = || fs::read_to_string(self.scratch.path("weed.log")).unwrap_or_default();
-            assert!(process.try_wait()?.is_none(), "weed has exited; install SeaweedFS as .ci/run does\n{}", log());
+        weed.current_dir(self.scratch.folder());
+        let process = Server::start(weed, &self.scratch.path("weed.log"), GRAPH_TIMEOUT, || {
             self.request(&["--head"], "").or_else(|_| self.request(&["--request", "PUT"], ""))?;
             self.request(&["--request", "PUT", "--data", "ready"], "/ready")
         });
@@ -71,9 +67,7 @@ impl S3Server {
 
     /// Sends SIGKILL and waits for the process to exit.
     pub(super) fn kill(&mut self) {
-        if let Some(mut process) = self.process.take() {
-            process.kill().and_then(|()| process.wait()).expect("a child process can be killed");
-        }
+        self.process = None;
     }
 
     /// The address for plain HTTP.

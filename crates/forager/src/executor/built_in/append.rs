@@ -5,6 +5,8 @@ use std::time::Duration;
 
 use antfarm_protocol::{FailureKind, Outcome};
 use antfarm_storage::{Disk, DiskLock, StorageError};
+use memchr::memmem::Finder;
+use memchr::{memchr, memrchr};
 use serde::{Deserialize, Serialize};
 
 use super::{failed, read};
@@ -122,18 +124,31 @@ async fn lock(disk: &dyn Disk, path: &Path) -> Result<Box<dyn DiskLock>, Storage
 /// The instance's highest fence in the ledger, if it exceeds the job's own. Malformed lines are ignored.
 fn higher_fence(ledger: &[u8], job: &Job) -> Option<u64> {
     let assign = &job.assign;
-    let text = str::from_utf8(ledger).map_or_else(|_| String::from_utf8_lossy(ledger), Into::into);
     let (graph, index) = (format!("\"{}\"", assign.work.graph_id), assign.attempt.index.to_string());
-    // Searching is much cheaper than parsing. Only an escape can hide the graph's id.
-    let has_escapes = text.contains('\\');
-    let lines = text.lines().filter(|line| (has_escapes || line.contains(&graph)) && line.contains(&index));
-    let written = lines.filter_map(|line| serde_json::from_str::<FencedLine<'_>>(line).ok());
+    // All other writers wait for this search, so it skips the lines of other graphs. Only an escape can hide an id.
+    let lines = lines_containing(ledger, &graph).chain(lines_containing(ledger, "\\"));
+    let index = Finder::new(&index);
+    let lines = lines.filter(|line| index.find(line).is_some());
+    let written = lines.filter_map(|line| serde_json::from_slice::<FencedLine<'_>>(line).ok());
     let same = written.filter(|line| {
         line.graph == assign.work.graph_id.as_str()
             && line.node == assign.work.node_id.as_str()
             && line.index == assign.attempt.index
     });
     same.map(|line| line.fence).filter(|fence| *fence > assign.attempt.fence.0).max()
+}
+
+/// The lines that contain `needle`, which must not be empty or contain a newline.
+fn lines_containing<'a>(mut text: &'a [u8], needle: &'a str) -> impl Iterator<Item = &'a [u8]> {
+    let finder = Finder::new(needle);
+    std::iter::from_fn(move || {
+        let found = finder.find(text)?;
+        let start = memrchr(b'\n', &text[..found]).map_or(0, |newline| newline + 1);
+        let end = memchr(b'\n', &text[found..]).map_or(text.len(), |newline| found + newline);
+        let line = &text[start..end];
+        text = &text[end..];
+        Some(line)
+    })
 }
 
 fn encode_line(job: &Job, context: &Context, event: &'static str) -> Vec<u8> {
@@ -159,6 +174,17 @@ mod tests {
     use std::os::unix::fs::symlink;
 
     use super::*;
+
+    #[test]
+    fn the_search_returns_each_matching_line_once_in_every_short_text() {
+        for number in 0..3_usize.pow(7) {
+            let text: String = (0..7).map(|digit| ['a', 'b', '\n'][number / 3_usize.pow(digit) % 3]).collect();
+            for needle in ["a", "ab"] {
+                let expected = text.lines().filter(|line| line.contains(needle)).map(str::as_bytes);
+                assert!(lines_containing(text.as_bytes(), needle).eq(expected), "{needle} in {text:?}");
+            }
+        }
+    }
 
     #[test]
     fn dot_dot_and_symlinks_cannot_escape_an_allowed_directory() {

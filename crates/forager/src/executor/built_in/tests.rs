@@ -106,6 +106,30 @@ async fn the_append_tool_refuses_a_stale_fencing_token_when_its_guard_argument_i
     assert_eq!(kind, FailureKind::NotStarted, "a relative path is refused");
 }
 
+#[tokio::test]
+async fn a_guarded_append_finds_the_fence_of_its_instance_in_any_valid_json() {
+    let cases = [
+        (r#"{"graph":"g","node":"n","index":3,"fence":5}"#, true),
+        (r#"{ "fence": 5, "index": 3, "node": "n", "graph": "g" }"#, true),
+        (r#"{"graph":"\u0067","node":"n","index":3,"fence":5}"#, true),
+        (r#"{"graph":"\u0068","node":"n","index":3,"fence":5}"#, false),
+        (r#"{"graph":"n","node":"g","index":3,"fence":5}"#, false),
+        (r#"{"graph":"g","node":"n","index":33,"fence":5}"#, false),
+        (r#"{"graph":"g","node":"n","index":3,"fence":5"#, false),
+    ];
+    for (line, is_fenced) in cases {
+        for ending in ["", "\n", "\r\n"] {
+            let dir = tempfile::tempdir().expect("a temporary directory");
+            let (harness, disk) = harness_on_memory_disk(dir.path());
+            let bytes = [b"\"g\" 3 \\ \xff\n", line.as_bytes(), ending.as_bytes()].concat();
+            disk.append(Path::new(LEDGER)).and_then(|mut file| file.write(&bytes)).expect("it is writable");
+            let end = harness.end(tool("append"), assign(4, GUARDED)).await;
+            let kind = (end != result("null")).then(|| failure(end).0);
+            assert_eq!(kind, is_fenced.then_some(FailureKind::Fenced), "{line}{ending:?}");
+        }
+    }
+}
+
 #[tokio::test(start_paused = true)]
 async fn a_guarded_append_does_not_start_while_another_attempt_holds_the_ledgers_lock() {
     let cases: [(u64, u64, Option<FailureKind>, &[&str]); 3] = [

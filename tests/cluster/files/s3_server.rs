@@ -67,7 +67,7 @@ impl S3Server {
 
     /// Sends SIGKILL and waits for the process to exit.
     pub(super) fn kill(&mut self) {
-        self.process = None;
+        self.process.take().expect("the server is running").kill();
     }
 
     /// The address for plain HTTP.
@@ -116,7 +116,7 @@ impl S3Server {
 
 impl Drop for S3Server {
     fn drop(&mut self) {
-        self.kill();
+        self.process = None;
         if std::thread::panicking() {
             testkit::print_log_tails(self.scratch.folder());
         }

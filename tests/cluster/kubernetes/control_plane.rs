@@ -1,7 +1,8 @@
 //! A real Kubernetes control plane, on the loopback interface of a network namespace without a route out.
 
 use std::fs::File;
-use std::process::{Child, Command, Stdio};
+use std::path::PathBuf;
+use std::process::{Command, Stdio};
 use std::time::Duration;
 
 use antfarm_testkit::{Hosts, Scratch, binary, print_log_tails, wait_until};
@@ -9,6 +10,7 @@ use anyhow::ensure;
 use serde_json::{Value, json};
 
 use super::{CHART, offline};
+use crate::support::server::Server;
 
 pub(super) const TIMEOUT: Duration = Duration::from_mins(3);
 
@@ -38,7 +40,7 @@ const CONTROLLERS: [&str; 2] = [
 ];
 
 pub(super) struct ControlPlane {
-    processes: Vec<Child>,
+    processes: Vec<Server>,
     pub(super) hosts: Hosts,
     pub(super) scratch: Scratch,
 }
@@ -62,7 +64,10 @@ impl ControlPlane {
         scratch.write("cluster.json", &cluster_objects().to_string());
         let mut plane = Self { processes: Vec::new(), hosts, scratch };
         plane.spawn(SERVERS);
-        wait_until("the API server", TIMEOUT, || plane.request(&[], &["/readyz".to_owned()]));
+        wait_until("the API server", TIMEOUT, || {
+            plane.processes.iter_mut().for_each(Server::assert_running);
+            plane.request(&[], &["/readyz".to_owned()])
+        });
         plane.shell("kubectl create --filename cluster.json");
         plane.spawn(CONTROLLERS);
         plane
@@ -103,23 +108,26 @@ impl ControlPlane {
     }
 
     pub(super) fn log(&self, name: &str) -> File {
-        File::options().create(true).append(true).open(self.scratch.path(&format!("{name}.log"))).expect("a log")
+        File::options().create(true).append(true).open(self.log_path(name)).expect("a log")
+    }
+
+    fn log_path(&self, name: &str) -> PathBuf {
+        self.scratch.path(&format!("{name}.log"))
     }
 
     fn spawn(&mut self, lines: [&str; 2]) {
         for line in lines {
-            let (words, mut command) = (line.split_whitespace().collect::<Vec<_>>(), self.command(HOST, "setpriv"));
-            command.arg("--pdeathsig=KILL").args(&words).stdout(Stdio::null()).stderr(self.log(words[0]));
-            self.processes.push(command.spawn().expect("setpriv can be run"));
+            let words: Vec<_> = line.split_whitespace().collect();
+            let mut command = Server::command_with(|wrapper| self.command(HOST, wrapper), words[0]);
+            command.args(&words[1..]);
+            self.processes.push(Server::spawn(command, &self.log_path(words[0])));
         }
     }
 }
 
 impl Drop for ControlPlane {
     fn drop(&mut self) {
-        for process in &mut self.processes {
-            let _ = process.kill().and_then(|()| process.wait()); // it may have exited
-        }
+        self.processes.clear();
         if std::thread::panicking() {
             print_log_tails(self.scratch.folder());
         }

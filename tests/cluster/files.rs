@@ -9,6 +9,7 @@ mod gateway;
 mod history;
 mod isolation;
 mod logs;
+mod lost_forager;
 mod machine;
 mod map_reduce;
 mod restore;

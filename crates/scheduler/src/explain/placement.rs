@@ -82,11 +82,17 @@ impl View<'_> {
         let shape = self.graph.shape();
         let tool = shape.tool(self.id.node);
         let with_tool = self.state.foragers().filter(|forager| forager.tools.contains(&tool.tool));
-        let (lost, mut there): (Vec<&Forager>, Vec<&Forager>) = with_tool.partition(|forager| forager.lost);
+        let (mut lost, mut there): (Vec<&Forager>, Vec<&Forager>) = with_tool.partition(|forager| forager.lost);
+        lost.retain(|forager| self.state.forager_state(forager) == ForagerState::Lost); // not those that stopped
         if there.is_empty() {
-            let lost = lost.into_iter().filter(|forager| self.state.forager_state(forager) == ForagerState::Lost);
-            let lost = lost.take(MAX_LISTED).map(|forager| forager.name.clone()).collect();
+            let lost = lost.iter().take(MAX_LISTED).map(|forager| forager.name.clone()).collect();
             return Reason::NoForagerWithTool { tool: name.clone(), lost };
+        }
+        // If only lost foragers are suitable, the cause is their loss and not the configuration of the others.
+        lost.retain(|forager| self.is_suitable(forager));
+        if !lost.is_empty() && !there.iter().any(|forager| self.is_suitable(forager)) {
+            let obstacles = lost.iter().take(MAX_LISTED).map(|it| (it.name.clone(), Obstacle::Lost)).collect();
+            return Reason::NoForagerAvailable { tool: name.clone(), obstacles, count: lost.len() };
         }
         let requires = shape.requires(self.id.node);
         there.retain(|forager| self.state.meets(forager.no, requires));
@@ -147,6 +153,14 @@ impl View<'_> {
             }
         };
         obstacle.map_or(Reason::AboutToBeAssigned, |obstacle| Reason::PinNotMet { forager: pin.clone(), obstacle })
+    }
+
+    /// Whether a forager that has the tool could run the instance if it were ready and idle.
+    fn is_suitable(&self, forager: &Forager) -> bool {
+        self.state.meets(forager.no, self.graph.shape().requires(self.id.node))
+            && self.has_file_support(forager)
+            && !self.is_outdated(forager)
+            && self.state.request_of(self.id).is_none_or(|request| self.state.could_hold(forager.no, &request))
     }
 
     fn is_outdated(&self, forager: &Forager) -> bool {

@@ -1,10 +1,10 @@
 //! Tests the placement policies and the `requires` field of nodes.
 
 use antfarm_model::{Order, Placement, Span};
-use antfarm_scheduler::{Command, Instances, Refusal, recalls};
+use antfarm_scheduler::{Command, Instances, LeaseCommand, Refusal, Registration, recalls};
 use expect_test::expect;
 
-use crate::cluster::Cluster;
+use crate::cluster::{Cluster, name};
 use crate::policies::TOOLS;
 
 const ALL: [Placement; 3] = [Placement::RegistryOrder, Placement::LeastLoaded, Placement::Spread];
@@ -116,4 +116,40 @@ fn explain_names_the_missing_labels() {
           → set the required `[labels]` on x and restart it
     "#]]
     .assert_eq(&["a", "b"].map(|node| cluster.explain("g", node)).concat());
+}
+
+#[test]
+fn explain_names_a_lost_forager_if_only_that_one_has_the_required_labels() {
+    let mut cluster = cluster(Placement::RegistryOrder, &[1, 1, 1]);
+    let [y, z] = ["y", "z"].map(|name| cluster.state.forager_named(name).expect("it registered").no);
+    cluster.label(y, &[("gpu", "a100")]);
+    cluster.label(z, &[("zone", "b")]);
+    for forager in [y, z] {
+        cluster.apply_one(Command::Lose { forager, incarnation: cluster.incarnation(forager) }).expect("it counts");
+    }
+    let nodes = "a: {tool: work, requires: {gpu: a100}}, b: {tool: work, requires: {gpu: a100, zone: b}}";
+    cluster.submit(&format!("{{id: g, nodes: {{{nodes}, c: {{tool: work}}}}}}")).expect("it is valid");
+    cluster.fail_over();
+    expect![[r#"
+        no_forager_available: no forager with the tool work can take it: y is lost
+          → start y, or repair its connection to the queens
+        no_forager_with_labels: no forager with the tool work has the required labels: gpu="a100" zone="b"
+          → set them under `[labels]` on a forager with the tool and restart it
+        about_to_be_assigned: it is about to be assigned
+          → nothing needs to be done
+    "#]]
+    .assert_eq(&["a", "b", "c"].map(|node| cluster.explain("g", node)).concat());
+}
+
+#[test]
+fn explain_names_the_missing_labels_after_the_forager_that_had_them_has_stopped() {
+    let mut cluster = cluster(Placement::RegistryOrder, &[1]);
+    let registration = Registration { process: Some(7), ..Cluster::registration("y", 1, &TOOLS) };
+    let y = cluster.register(registration).expect("the name is free");
+    cluster.label(y, &[("gpu", "a100")]);
+    let leave = LeaseCommand::Leave { name: name("y"), process: 7, unconfirmed: Vec::new() };
+    cluster.apply_one(Command::Lease(leave)).expect("it is idle");
+    cluster.submit("{id: g, nodes: {a: {tool: work, requires: {gpu: a100}}}}").expect("it is valid");
+    let explained = cluster.explain("g", "a");
+    assert!(explained.starts_with("no_forager_with_labels"), "{explained}");
 }

@@ -165,3 +165,19 @@ fn explain_names_what_is_short() {
     "]]
     .assert_eq(&nodes[1..].iter().map(|(id, _)| cluster.explain("g", id)).collect::<String>());
 }
+
+#[test]
+fn explain_names_a_lost_forager_if_only_that_one_is_large_enough() {
+    let mut cluster = cluster(&["cpus=8", "cpus=2"]);
+    cluster.apply_one(Command::Lose { forager: F, incarnation: cluster.incarnation(F) }).expect("it counts");
+    let nodes = "a: {tool: work, resources: {cpus: 4}}, b: {tool: work, resources: {cpus: 16}}";
+    cluster.submit(&format!("{{id: g, nodes: {{{nodes}}}}}")).expect("it is valid");
+    cluster.fail_over();
+    expect![[r"
+        no_forager_available: no forager with the tool work can take it: f0 is lost
+          → start f0, or repair its connection to the queens
+        no_forager_with_resources: no forager is large enough: it requests cpus=16, and the best match, f1, has only cpus=2
+          → start a larger forager, set `[resources]` on one, or request less
+    "]]
+    .assert_eq(&["a", "b"].map(|node| cluster.explain("g", node)).concat());
+}

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use antfarm_model::document::{Listed, did_you_mean};
 use antfarm_model::{Fault, GraphDefinition, Labels, Name, Resources};
-use antfarm_scheduler::{Forager, Shortage, State};
+use antfarm_scheduler::{Forager, ForagerState, Shortage, State};
 
 /// The most combinations of tool, pin and labels that are checked.
 const MAX_GROUPS: usize = 256;
@@ -68,34 +68,50 @@ impl Requests {
                 paths.entry(labels).or_insert(path);
             }
         }
-        let is_met = |labels| state.foragers().any(|it| !it.lost && state.meets(it.no, Some(labels)));
         let message = "no forager has these labels, so the node waits; `antfarm forager list` shows their labels";
-        let warning = |path| Fault { path: format!("{path}.requires"), position: None, message: message.to_owned() };
-        paths
-            .into_iter()
-            .filter(|(labels, _)| !is_met(*labels))
-            .take(MAX_WARNINGS)
-            .map(|(_, path)| warning(path))
-            .collect()
+        let warnings = paths.into_iter().filter_map(|(labels, path)| {
+            let message = why_node_waits(state, |it| state.meets(it.no, Some(labels)), || message.to_owned())?;
+            Some(Fault { path: format!("{path}.requires"), position: None, message })
+        });
+        warnings.take(MAX_WARNINGS).collect()
     }
 
     fn shortages(&self, state: &State) -> Vec<Fault> {
         let all = self.0.iter().flat_map(|(group, largest)| largest.iter().map(move |one| (group, one)));
         let warnings = all.filter_map(|(group, (own, path))| {
             let request = own.or(state.tool_resources(group.0.as_str()).unwrap_or(own));
-            let selected = |forager: &&Forager| is_selected(state, forager, group);
-            if request.is_empty() || state.foragers().any(|it| state.could_hold(it.no, &request) && selected(&it)) {
+            if request.is_empty() {
                 return None;
             }
-            let capacities = (state.foragers().filter(selected))
-                .filter_map(|it| Some((&it.name, state.forager_capacity(it.no)?.resources.clone())));
-            let suggestion = suggestion(state, &request);
-            let shortage = Shortage::among(request, capacities);
-            let message = format!("no forager is large enough, so the node waits: {shortage}{suggestion}");
+            let is_suitable = |it: &Forager| state.could_hold(it.no, &request) && is_selected(state, it, group);
+            let message = why_node_waits(state, is_suitable, || {
+                let capacities = (state.foragers().filter(|it| !it.lost && is_selected(state, it, group)))
+                    .filter_map(|it| Some((&it.name, state.forager_capacity(it.no)?.resources.clone())));
+                let (shortage, suggestion) =
+                    (Shortage::among(request.clone(), capacities), suggestion(state, &request));
+                format!("no forager is large enough, so the node waits: {shortage}{suggestion}")
+            })?;
             Some(Fault { path: format!("{path}.resources"), position: None, message })
         });
         warnings.take(MAX_WARNINGS).collect()
     }
+}
+
+/// A warning, unless a suitable forager is neither lost nor stopped.
+///
+/// It names a suitable forager that is lost, because then no configuration is wrong. Otherwise it comes from `if_none`.
+pub(crate) fn why_node_waits(
+    state: &State,
+    is_suitable: impl Fn(&Forager) -> bool,
+    if_none: impl FnOnce() -> String,
+) -> Option<String> {
+    if state.foragers().any(|it| !it.lost && is_suitable(it)) {
+        return None;
+    }
+    let lost = state.foragers().find(|it| state.forager_state(it) == ForagerState::Lost && is_suitable(it));
+    Some(lost.map_or_else(if_none, |Forager { name, .. }| {
+        format!("the matching forager is lost, so the node waits; start {name}, or repair its connection to the queens")
+    }))
 }
 
 /// Suggests a name for the first named resource that no forager has.
@@ -107,8 +123,7 @@ fn suggestion(state: &State, request: &Resources) -> String {
 }
 
 fn is_selected(state: &State, forager: &Forager, (tool, pin, requires): &Group) -> bool {
-    !forager.lost
-        && pin.as_ref().is_none_or(|pin| *pin == forager.name)
+    pin.as_ref().is_none_or(|pin| *pin == forager.name)
         && state.meets(forager.no, requires.as_ref())
         && forager.tools.iter().any(|no| state.tool_name(*no) == Some(tool))
 }

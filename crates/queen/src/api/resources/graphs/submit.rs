@@ -6,13 +6,13 @@ use antfarm_api::views::{CountsView, WarningView};
 use antfarm_model::document::{self, Format, Listed, ReadOptions, Tree};
 use antfarm_model::{Fault, GraphDefinition, Limits, Name, SHELL_TOOL, Span, ToolNo, WallTime};
 use antfarm_planted::{Bug, planted};
-use antfarm_scheduler::{ForagerState, GraphSource};
+use antfarm_scheduler::GraphSource;
 use axum::http::{HeaderMap, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
 
 use super::approvers::Approvers;
-use super::requests::Requests;
+use super::requests::{Requests, why_node_waits};
 use super::resubmit::was_removed;
 use super::upload::{acquire_permit, part_bytes};
 use crate::api::http::extract::Params;
@@ -164,14 +164,13 @@ impl Api {
 
     /// A warning if `node` would wait because no forager allows shell commands.
     pub(crate) fn shell_warning(&self, node: &Name) -> Option<Fault> {
-        let is_offered = self.shared.replica.read(|state| {
-            let is_shell = |tool: &ToolNo| state.tool_name(*tool).is_some_and(|name| name.as_str() == SHELL_TOOL);
-            let mut present = state.foragers().filter(|forager| forager.state() != ForagerState::Lost);
-            present.any(|forager| forager.tools.iter().any(is_shell))
-        });
         let message = "no forager allows shell commands, so the node waits; set `allow_shell = true` on a forager, or use \
                        `antfarm dev --allow-shell`";
-        (!is_offered).then(|| Fault { path: format!("nodes.{node}.run"), position: None, message: message.to_owned() })
+        let message = self.shared.replica.read(|state| {
+            let is_shell = |tool: &ToolNo| state.tool_name(*tool).is_some_and(|name| name.as_str() == SHELL_TOOL);
+            why_node_waits(state, |forager| forager.tools.iter().any(is_shell), || message.to_owned())
+        })?;
+        Some(Fault { path: format!("nodes.{node}.run"), position: None, message })
     }
 
     /// Waits for a parsing permit, then runs `read` on a blocking thread.

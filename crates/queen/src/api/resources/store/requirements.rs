@@ -1,10 +1,11 @@
 //! Checks that the cluster can run a graph with files, before the graph or its schedule is proposed.
 
 use antfarm_model::{Fault, FeatureLevel, GraphDefinition, Name};
-use antfarm_scheduler::{ForagerState, Refusal, Rule, State};
+use antfarm_scheduler::{Forager, Refusal, Rule, State};
 
 use crate::api::Api;
 use crate::api::http::problem::{Kind, Problem};
+use crate::api::resources::graphs::requests::why_node_waits;
 
 /// The first node with `outputs`, also in its sub-graph. A graph needs the store only if it has one, because
 /// every input is an output.
@@ -55,14 +56,13 @@ impl Api {
 
     /// A warning if `producer` would wait because no forager has found the cluster's store.
     pub(crate) fn store_warning(&self, producer: &Name) -> Option<Fault> {
-        let is_found = self.shared.replica.read(|state| {
-            let present = state.foragers().filter(|forager| forager.state() != ForagerState::Lost);
-            let mut markers = present.filter_map(|forager| state.forager_store(forager.no));
-            markers.any(|marker| Some(marker) == state.store_marker())
-        });
         let message = "no forager has the cluster's store, so the node waits; set store.url on a forager, and check \
                        `antfarm store status`";
-        let path = format!("nodes.{producer}.outputs");
-        (!is_found).then(|| Fault { path, position: None, message: message.to_owned() })
+        let message = self.shared.replica.read(|state| {
+            let has_store =
+                |it: &Forager| state.forager_store(it.no).is_some_and(|it| Some(it) == state.store_marker());
+            why_node_waits(state, has_store, || message.to_owned())
+        })?;
+        Some(Fault { path: format!("nodes.{producer}.outputs"), position: None, message })
     }
 }

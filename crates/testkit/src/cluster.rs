@@ -373,6 +373,15 @@ impl Cluster {
         graph
     }
 
+    /// Waits until a forager is in `state`, such as `lost`.
+    pub fn wait_for_forager_state(&self, name: &str, state: &str, within: Duration) {
+        wait_until(&format!("{name} to be {state}"), within, || {
+            let forager = self.get(&format!("/v1/foragers/{name}"))?.ok()?;
+            ensure!(forager["state"] == state, "it is {forager}");
+            Ok(())
+        });
+    }
+
     /// Waits until all running queens have the same applied index, and asserts that their state digests are equal.
     pub fn agrees(&self) {
         wait_until("equal digests of all queens", LEADER_TIMEOUT, || {

@@ -87,14 +87,6 @@ impl Publishing {
         Ok(found.with_context(|| format!("no attempt {fence} among {attempts:?}"))?.clone())
     }
 
-    fn wait_for_forager_state(&self, name: &str, wanted: &str) {
-        wait_until(&format!("{name} to be {wanted}"), TIMEOUT, || {
-            let forager = self.cluster.get(&format!("/v1/foragers/{name}"))?.ok()?;
-            ensure!(forager["state"] == wanted, "it is {}", forager["state"]);
-            Ok(())
-        });
-    }
-
     /// Pauses the forager of an attempt, and returns its name.
     fn pause_forager_of(&self, fence: &str) -> String {
         let attempt = self.attempt(fence).expect("it is open");
@@ -135,7 +127,7 @@ fn the_fence_refuses_a_write_from_an_attempt_that_outlived_its_lease() {
     let late = publishing.wait_at_fence(1);
     let forager = publishing.pause_forager_of(&late);
     let newer = publishing.wait_at_fence(2);
-    publishing.wait_for_forager_state(&forager, "lost");
+    publishing.cluster.wait_for_forager_state(&forager, "lost", TIMEOUT);
     publishing.release("before", &newer);
     publishing.release("behind", &newer);
     publishing.cluster.wait_for_success("news", TIMEOUT);
@@ -147,7 +139,7 @@ fn the_fence_refuses_a_write_from_an_attempt_that_outlived_its_lease() {
     let left = |fence: &str| publishing.scratch.path(&format!(".report.{fence}")).exists();
     assert_eq!((left(&newer), left(&late)), (false, true), "what the late attempt made was never moved");
     publishing.cluster.forager_named(&forager).resume();
-    publishing.wait_for_forager_state(&forager, "ready");
+    publishing.cluster.wait_for_forager_state(&forager, "ready", TIMEOUT);
 }
 
 #[test]

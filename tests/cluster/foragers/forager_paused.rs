@@ -1,7 +1,6 @@
 //! A forager that was paused beyond its lease starts no attempt that was reassigned meanwhile.
 
-use antfarm_testkit::{Cluster, wait_until};
-use anyhow::ensure;
+use antfarm_testkit::Cluster;
 
 use crate::support::fixtures::{GRAPH_TIMEOUT, append, array};
 
@@ -19,14 +18,6 @@ const PAUSES: usize = 3;
 /// The maximum number of rounds. Extra rounds are needed, because on a busy machine the paused forager can become
 /// suspect before it is assigned any work.
 const MAX_ROUNDS: usize = 20;
-
-fn wait_for_state(cluster: &Cluster, forager: &str, state: &str) {
-    wait_until(&format!("{forager} to be {state}"), GRAPH_TIMEOUT, || {
-        let record = cluster.get(&format!("/v1/foragers/{forager}"))?.ok()?;
-        ensure!(record["state"] == state, "{record}");
-        Ok(())
-    });
-}
 
 fn was_assigned_to(cluster: &Cluster, graph: &str, forager: &str) -> bool {
     (0..NODES).any(|index| {
@@ -46,10 +37,10 @@ fn an_attempt_with_a_lower_fence_never_starts_after_one_with_a_higher_fence() {
         // and its first write, and the tool would write after the lease had expired.
         paused.pause();
         cluster.submit(&array(&graph, "append", NODES, &append(&ledger, 20)));
-        wait_for_state(&cluster, paused.name(), "lost");
+        cluster.wait_for_forager_state(paused.name(), "lost", GRAPH_TIMEOUT);
         cluster.wait_for_success(&graph, GRAPH_TIMEOUT);
         paused.resume();
-        wait_for_state(&cluster, paused.name(), "ready");
+        cluster.wait_for_forager_state(paused.name(), "ready", GRAPH_TIMEOUT);
         was_assigned_to(&cluster, &graph, paused.name())
     });
     assert_eq!(rounds.take(PAUSES).count(), PAUSES, "assignments waited in the paused forager's socket");

@@ -104,11 +104,7 @@ fn guarded_programs_die_at_lease_expiry_with_a_paused_forager() {
     let running = Running::start();
     running.forager().pause();
     running.assert_only_guarded_dies_at_expiry();
-    wait_until("the forager to be lost", SHORT_TIMEOUT, || {
-        let forager = running.cluster.get("/v1/foragers/forager-1")?.ok()?;
-        ensure!(forager["state"] == "lost", "{forager}");
-        Ok(())
-    });
+    running.cluster.wait_for_forager_state("forager-1", "lost", SHORT_TIMEOUT);
     running.forager().resume();
     running.run_to_completion(&[("irrevocable", 1), ("guarded", 2)]);
 }

@@ -1,7 +1,6 @@
 //! Tests of a new cluster's feature level, and of removing a lost forager.
 
-use antfarm_testkit::{Cluster, wait_until};
-use anyhow::ensure;
+use antfarm_testkit::Cluster;
 use serde_json::json;
 
 use crate::support::fixtures::{SHORT_TIMEOUT, single};
@@ -30,11 +29,7 @@ fn a_lost_forager_can_be_removed_and_can_register_again() {
     };
     each_tool_counts(" 1");
     cluster.forager(1).pause();
-    wait_until("the lease to expire", 3 * SHORT_TIMEOUT, || {
-        let forager = cluster.get("/v1/foragers/forager-1")?.ok()?;
-        ensure!(forager["state"] == "lost", "{forager}");
-        Ok(())
-    });
+    cluster.wait_for_forager_state("forager-1", "lost", 3 * SHORT_TIMEOUT);
     each_tool_counts(" 0");
     let _ = cluster.antfarm(&["forager", "remove", "forager-1"]).exits(0);
     assert!(!cluster.antfarm(&["forager", "list"]).exits(0).stdout.contains("forager-1"));

@@ -155,6 +155,11 @@ impl Cluster {
         self.state.forager(forager).expect("it has registered").incarnation
     }
 
+    /// Expires the lease of the forager's current incarnation.
+    pub(crate) fn lose(&mut self, forager: ForagerNo) {
+        self.apply_one(Command::Lose { forager, incarnation: self.incarnation(forager) }).expect("it is registered");
+    }
+
     pub(crate) fn submit(&mut self, text: &str) -> Result<Reply, Refusal> {
         self.apply_one(submission(text))
     }

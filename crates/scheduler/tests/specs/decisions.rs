@@ -65,7 +65,7 @@ fn a_started_irrevocable_attempt_that_ends_without_an_exit_status_needs_a_decisi
         cluster.end(forager, attempt, cancelled()).expect("open");
     };
     let lost = |cluster: &mut Cluster, forager: ForagerNo, _: AttemptId| {
-        cluster.apply_one(Command::Lose { forager, incarnation: cluster.incarnation(forager) }).expect("it counts");
+        cluster.lose(forager);
     };
     let died = |cluster: &mut Cluster, forager: ForagerNo, attempt: AttemptId| {
         cluster.end(forager, attempt, interrupted()).expect("open");

@@ -192,7 +192,7 @@ fn the_forager_name_captured_for_an_event_remains_available_after_the_forager_is
     let mut cluster = Cluster::new();
     cluster.apply(vec![Command::RaiseFeatureLevel { level: FeatureLevel::V3 }]);
     let forager = cluster.forager("gone", 1, &[]);
-    cluster.apply_one(Command::Lose { forager, incarnation: cluster.incarnation(forager) }).expect("it is registered");
+    cluster.lose(forager);
     let subjects = Subjects::of(&cluster.state, &[Event::Forager { forager, state: ForagerState::Lost }]);
     cluster.apply_one(Command::RemoveForager { forager }).expect("it is lost");
     assert!(cluster.state.forager(forager).is_none());

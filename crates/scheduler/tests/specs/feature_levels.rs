@@ -14,15 +14,11 @@ fn entry(commands: Vec<Command>) -> Entry {
     Entry { epoch: Epoch(1), wall: WallTime(2), elapsed: Elapsed(3), commands }
 }
 
-fn lose(cluster: &mut Cluster, forager: ForagerNo) {
-    cluster.apply_one(Command::Lose { forager, incarnation: cluster.incarnation(forager) }).expect("it is registered");
-}
-
 #[test]
 fn a_newer_command_is_refused_until_the_feature_level_is_raised() {
     let mut cluster = Cluster::new();
     let forager = cluster.forager("f", 1, &[]);
-    lose(&mut cluster, forager);
+    cluster.lose(forager);
     let remove = Command::RemoveForager { forager };
     let refusal = Refusal::UpgradeRequired { needed: FeatureLevel::V2, current: FeatureLevel::V1 };
     assert!(refusal.to_string().contains("`antfarm cluster upgrade`"));
@@ -92,7 +88,7 @@ fn only_a_lost_forager_can_be_removed_and_its_name_can_then_be_reused() {
     cluster.submit("{id: g, nodes: {a: {tool: noop, pin: f}}}").expect("it is valid");
     cluster.work();
     assert_eq!(cluster.apply_one(Command::RemoveForager { forager }), Err(Refusal::ForagerNotLost(name("f"))));
-    lose(&mut cluster, forager);
+    cluster.lose(forager);
     assert_eq!(cluster.apply_one(Command::RemoveForager { forager }), Ok(Reply::Done));
     assert_eq!(cluster.apply_one(Command::RemoveForager { forager }), Err(Refusal::UnknownForager));
     cluster.advance_time(Span::from_secs(60));

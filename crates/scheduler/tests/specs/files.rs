@@ -100,10 +100,6 @@ fn committed(cluster: &Cluster, id: InstanceId) -> Option<ObjectKey> {
     cluster.instance(id).outputs().map(|outputs| outputs.key)
 }
 
-fn lose(cluster: &mut Cluster, forager: ForagerNo) {
-    cluster.apply_one(Command::Lose { forager, incarnation: cluster.incarnation(forager) }).expect("it is registered");
-}
-
 /// Continues from a snapshot, which must describe the same state.
 fn reload(cluster: &mut Cluster) {
     let snapshot = cluster.state.snapshot();

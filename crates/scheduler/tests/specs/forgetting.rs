@@ -14,11 +14,6 @@ fn cluster() -> (Cluster, ForagerNo) {
     (cluster, forager)
 }
 
-fn lose(cluster: &mut Cluster, forager: ForagerNo) {
-    let lose = Command::Lose { forager, incarnation: cluster.incarnation(forager) };
-    cluster.apply_one(lose).expect("it is the one that counts");
-}
-
 fn knows_tool(cluster: &Cluster, tool: &str) -> bool {
     (0..100).any(|number| cluster.state.tool_name(antfarm_model::ToolNo(number)) == Some(&name(tool)))
 }
@@ -26,7 +21,7 @@ fn knows_tool(cluster: &Cluster, tool: &str) -> bool {
 #[test]
 fn a_forager_lost_for_a_week_is_removed_along_with_tool_names_that_only_it_offered() {
     let (mut cluster, forager) = cluster();
-    lose(&mut cluster, forager);
+    cluster.lose(forager);
     cluster.advance_time(Span(WEEK.0 - 1));
     assert!(cluster.state.forager_named("f").is_some() && knows_tool(&cluster, "rare"));
     cluster.advance_time(Span(1));
@@ -39,9 +34,9 @@ fn a_forager_lost_for_a_week_is_removed_along_with_tool_names_that_only_it_offer
 #[test]
 fn declaring_a_forager_lost_again_does_not_delay_its_removal() {
     let (mut cluster, forager) = cluster();
-    lose(&mut cluster, forager);
+    cluster.lose(forager);
     cluster.advance_time(Span(1));
-    lose(&mut cluster, forager);
+    cluster.lose(forager);
     cluster.advance_time(Span(WEEK.0 - 1));
     assert!(cluster.state.forager_named("f").is_none());
 }
@@ -49,7 +44,7 @@ fn declaring_a_forager_lost_again_does_not_delay_its_removal() {
 #[test]
 fn a_forager_that_returns_within_a_week_is_kept() {
     let (mut cluster, forager) = cluster();
-    lose(&mut cluster, forager);
+    cluster.lose(forager);
     cluster.advance_time(Span(WEEK.0 - 1));
     cluster.register(Cluster::registration("f", 1, &["work"])).expect("the name is free");
     cluster.advance_time(WEEK);
@@ -60,7 +55,7 @@ fn a_forager_that_returns_within_a_week_is_kept() {
 fn a_lost_forager_is_kept_while_an_unfinished_graph_pins_a_node_to_it() {
     let (mut cluster, forager) = cluster();
     cluster.submit("{id: g, nodes: {a: {tool: work, pin: f}}}").expect("accepted");
-    lose(&mut cluster, forager);
+    cluster.lose(forager);
     cluster.advance_time(WEEK);
     assert!(cluster.state.forager_named("f").is_some());
     let graph = cluster.id("g", "a").graph;
@@ -74,7 +69,7 @@ fn a_lost_forager_is_kept_while_an_unfinished_graph_pins_a_node_to_it() {
 fn elapsed_time_is_capped_below_the_integer_maximum_so_that_timers_do_not_fire_forever() {
     let (mut cluster, forager) = cluster();
     cluster.submit("{id: g, nodes: {a: {tool: work, pin: f}}}").expect("accepted");
-    lose(&mut cluster, forager);
+    cluster.lose(forager);
     // If the clock could reach its maximum, the timer that retries the removal a week later would always be due.
     cluster.advance_time(Span(u64::MAX));
     assert!(cluster.state.forager_named("f").is_some());
@@ -91,6 +86,6 @@ fn a_tool_name_is_removed_when_no_manifest_or_forager_refers_to_it() {
     assert!(!knows_tool(&cluster, "rare"));
     cluster.apply_one(Command::DeleteTool { name: name("work") }).expect("no graph uses it");
     assert!(knows_tool(&cluster, "work"), "two foragers have it");
-    lose(&mut cluster, forager);
+    cluster.lose(forager);
     assert!(knows_tool(&cluster, "work"));
 }

@@ -30,7 +30,7 @@ impl Cluster {
         self.work();
         let attempt = self.open(F)[0];
         self.start(F, attempt);
-        self.apply_one(Command::Lose { forager: F, incarnation: self.incarnation(F) }).expect("it is registered");
+        self.lose(F);
         self.worker_at_level_3("spare");
         attempt
     }

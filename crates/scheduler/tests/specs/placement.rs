@@ -125,7 +125,7 @@ fn explain_names_a_lost_forager_if_only_that_one_has_the_required_labels() {
     cluster.label(y, &[("gpu", "a100")]);
     cluster.label(z, &[("zone", "b")]);
     for forager in [y, z] {
-        cluster.apply_one(Command::Lose { forager, incarnation: cluster.incarnation(forager) }).expect("it counts");
+        cluster.lose(forager);
     }
     let nodes = "a: {tool: work, requires: {gpu: a100}}, b: {tool: work, requires: {gpu: a100, zone: b}}";
     cluster.submit(&format!("{{id: g, nodes: {{{nodes}, c: {{tool: work}}}}}}")).expect("it is valid");

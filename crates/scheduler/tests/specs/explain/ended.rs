@@ -17,7 +17,7 @@ fn explain_shows_the_command_that_resolves_a_pending_decision() {
     cluster.end(one, attempt, interrupted()).expect("open");
     let mut text = cluster.explain("g", "a");
     cluster.work();
-    cluster.apply_one(Command::Lose { forager: one, incarnation: cluster.incarnation(one) }).expect("it counts");
+    cluster.lose(one);
     text += &cluster.explain("g", "n");
     cluster.decide(attempt, Verdict::Succeed { result: "1".into() }).expect("it is undecided");
     text += &cluster.explain("g", "a");

@@ -12,7 +12,7 @@ fn explain_names_the_tool_that_no_forager_has() {
     cluster.tool("new", antfarm_model::CostClass::Cpu, antfarm_model::EffectClass::Pure);
     cluster.submit("{id: g, nodes: {a: {tool: new}, b: {tool: rare}}}").expect("accepted");
     let before = cluster.explain("g", "a");
-    cluster.apply_one(Command::Lose { forager: one, incarnation: cluster.incarnation(one) }).expect("it counts");
+    cluster.lose(one);
     expect![[r#"
         no_forager_with_tool: no forager has the tool new
           → add new to the tools of a forager and restart it, or start a forager that has it
@@ -41,7 +41,7 @@ fn explain_reports_why_an_instance_cannot_run_on_the_forager_it_is_pinned_to() {
     cluster.heartbeat(one);
     cluster.work();
     text += &cluster.explain("h", "c");
-    cluster.apply_one(Command::Lose { forager: two, incarnation: cluster.incarnation(two) }).expect("it counts");
+    cluster.lose(two);
     text += &cluster.explain("h", "c");
     expect![[r#"
         pin_not_met: it is pinned to forager three, which has never registered, or was removed

@@ -4,7 +4,7 @@ use antfarm_model::{FilePath, Span};
 use antfarm_scheduler::{PlacedInput, Verdict};
 use expect_test::expect;
 
-use super::{lose, pipeline};
+use super::pipeline;
 use crate::pipeline::{FORAGER, Pipeline};
 
 /// All pages of a node's inputs.
@@ -112,7 +112,7 @@ fn a_conditional_node_gets_the_files_of_the_producers_that_succeeded() {
 fn a_producer_that_an_operator_marked_as_succeeded_is_listed_without_files() {
     let mut pipeline = pipeline("nodes: {a: {tool: pay, outputs: x}, c: {tool: work, inputs: a}}");
     let attempt = pipeline.attempt("a");
-    lose(&mut pipeline.cluster, FORAGER);
+    pipeline.cluster.lose(FORAGER);
     pipeline.cluster.decide(attempt, Verdict::Succeed { result: "1".into() }).expect("it needs a decision");
     assert_eq!(
         pages(&pipeline, "c", 9),

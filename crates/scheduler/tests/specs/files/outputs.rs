@@ -3,7 +3,7 @@
 use antfarm_model::{Fence, GraphNo, LogIndex, Namespace, NodeNo, ObjectKey, ProtocolLevel, Span};
 use antfarm_scheduler::{AttemptOutcome, Attempts, Command, Ending, FailureKind, InstanceState, Instances, Verdict};
 
-use super::{MARKER, add_forager, committed, key, lose, pipeline, stored};
+use super::{MARKER, add_forager, committed, key, pipeline, stored};
 use crate::pipeline::{FORAGER, GRAPH};
 
 #[test]
@@ -45,7 +45,7 @@ fn the_files_of_a_lost_or_cancelled_attempt_are_never_committed() {
     let mut lost = pipeline("nodes: {a: {tool: work, outputs: x}}");
     let mut cancelled = pipeline("nodes: {a: {tool: work, outputs: x}}");
     let attempt = lost.attempt("a");
-    lose(&mut lost.cluster, FORAGER);
+    lost.cluster.lose(FORAGER);
     cancelled.cluster.apply_one(Command::CancelGraph { graph: GRAPH }).expect("it runs");
     for (mut cluster, is_open) in [(lost.cluster, false), (cancelled.cluster, true)] {
         assert_eq!(cluster.state.may_need(&key(attempt)), is_open);
@@ -59,7 +59,7 @@ fn the_files_of_an_undecided_attempt_are_kept_for_its_late_result() {
     let undecided = || {
         let mut pipeline = pipeline("nodes: {a: {tool: pay, outputs: x}}");
         let attempt = pipeline.attempt("a");
-        lose(&mut pipeline.cluster, FORAGER);
+        pipeline.cluster.lose(FORAGER);
         assert!(pipeline.cluster.state.may_need(&key(attempt)));
         (pipeline.cluster, attempt)
     };

@@ -116,8 +116,7 @@ fn neither_prefetch_nor_speculation_sends_outputs_to_a_forager_without_the_store
 fn explain_names_a_lost_forager_if_only_that_one_has_the_store() {
     let mut cluster = with_store();
     add_forager(&mut cluster, "old", ProtocolLevel::V2, None);
-    let lose = Command::Lose { forager: FORAGER, incarnation: cluster.incarnation(FORAGER) };
-    cluster.apply_one(lose).expect("it counts");
+    cluster.lose(FORAGER);
     cluster.apply_one(submit(GRAPH, None)).expect("it is valid");
     let beside_an_outdated_forager = cluster.explain("g", "a");
     add_forager(&mut cluster, "elsewhere", ProtocolLevel::V3, Some(OTHER));

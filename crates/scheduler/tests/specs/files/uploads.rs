@@ -4,7 +4,7 @@ use antfarm_model::{ForagerNo, Span};
 use antfarm_scheduler::{AttemptId, CancelReason, Command, FilesCommand, InstanceState, Refusal, Reply};
 use expect_test::expect;
 
-use super::{TOOLS, committed, key, lose, pipeline, reload, stored};
+use super::{TOOLS, committed, key, pipeline, reload, stored};
 use crate::cluster::Cluster;
 use crate::pipeline::{FORAGER, GRAPH};
 
@@ -80,7 +80,7 @@ fn an_upload_is_refused_unless_the_forager_holds_an_attempt_with_outputs() {
     assert_eq!(upload(cluster, other, a), Err(Refusal::UnknownAttempt));
     assert_eq!(upload(cluster, FORAGER, b), Err(Refusal::UnknownAttempt));
     upload(cluster, FORAGER, a).expect("it is open");
-    lose(cluster, FORAGER);
+    cluster.lose(FORAGER);
     assert_eq!(upload(cluster, FORAGER, a), Err(Refusal::UnknownAttempt));
     assert!(!cluster.state.is_uploading_outputs(&a));
 }
@@ -95,7 +95,7 @@ fn an_uploading_attempt_that_may_overlap_is_repeated_only_once_its_forager_is_lo
         let incarnation = cluster.incarnation(FORAGER);
         cluster.apply_one(Command::Suspect { forager: FORAGER, incarnation }).expect("it is registered");
         assert_eq!(cluster.instance(attempt.instance).state, expected);
-        lose(&mut cluster, FORAGER);
+        cluster.lose(FORAGER);
         assert_eq!(cluster.instance(attempt.instance).state, InstanceState::Ready);
     }
 }

@@ -169,7 +169,7 @@ fn explain_names_what_is_short() {
 #[test]
 fn explain_names_a_lost_forager_if_only_that_one_is_large_enough() {
     let mut cluster = cluster(&["cpus=8", "cpus=2"]);
-    cluster.apply_one(Command::Lose { forager: F, incarnation: cluster.incarnation(F) }).expect("it counts");
+    cluster.lose(F);
     let nodes = "a: {tool: work, resources: {cpus: 4}}, b: {tool: work, resources: {cpus: 16}}";
     cluster.submit(&format!("{{id: g, nodes: {{{nodes}}}}}")).expect("it is valid");
     cluster.fail_over();

@@ -89,8 +89,13 @@ impl View<'_> {
             return Reason::NoForagerWithTool { tool: name.clone(), lost };
         }
         // If only lost foragers are suitable, the cause is their loss and not the configuration of the others.
-        lost.retain(|forager| self.is_suitable(forager));
-        if !lost.is_empty() && !there.iter().any(|forager| self.is_suitable(forager)) {
+        let request = self.state.request_of(self.id);
+        let is_suitable = |forager: &&Forager| {
+            self.unmet_requirement(forager).is_none()
+                && request.as_ref().is_none_or(|request| self.state.could_hold(forager.no, request))
+        };
+        lost.retain(is_suitable);
+        if !lost.is_empty() && !there.iter().any(is_suitable) {
             let obstacles = lost.iter().take(MAX_LISTED).map(|it| (it.name.clone(), Obstacle::Lost)).collect();
             return Reason::NoForagerAvailable { tool: name.clone(), obstacles, count: lost.len() };
         }
@@ -99,7 +104,7 @@ impl View<'_> {
         if let Some(requires) = requires.filter(|_| there.is_empty()) {
             return Reason::NoForagerWithLabels { tool: name.clone(), requires: Labels::clone(requires) };
         }
-        let lacks_store = |forager: &&Forager| !self.has_file_support(forager) && !self.is_outdated(forager);
+        let lacks_store = |forager: &&Forager| self.unmet_requirement(forager) == Some(Obstacle::LacksStore);
         if there.iter().any(lacks_store) && !there.iter().any(|forager| self.has_file_support(forager)) {
             return Reason::NoForagerWithStore { tool: name.clone(), has_store: self.state.store_marker().is_some() };
         }
@@ -155,16 +160,15 @@ impl View<'_> {
         obstacle.map_or(Reason::AboutToBeAssigned, |obstacle| Reason::PinNotMet { forager: pin.clone(), obstacle })
     }
 
-    /// Whether a forager that has the tool could run the instance if it were ready and idle.
-    fn is_suitable(&self, forager: &Forager) -> bool {
-        self.state.meets(forager.no, self.graph.shape().requires(self.id.node))
-            && self.has_file_support(forager)
-            && !self.is_outdated(forager)
-            && self.state.request_of(self.id).is_none_or(|request| self.state.could_hold(forager.no, &request))
-    }
-
-    fn is_outdated(&self, forager: &Forager) -> bool {
-        self.state.is_too_old_for(forager.no, self.id)
+    /// The first thing that the instance needs and the forager lacks, apart from the tool and resources.
+    fn unmet_requirement(&self, forager: &Forager) -> Option<Obstacle> {
+        if self.state.is_too_old_for(forager.no, self.id) {
+            return Some(Obstacle::Outdated);
+        }
+        if !self.state.meets(forager.no, self.graph.shape().requires(self.id.node)) {
+            return Some(Obstacle::LacksLabels);
+        }
+        (!self.has_file_support(forager)).then_some(Obstacle::LacksStore)
     }
 
     fn has_file_support(&self, forager: &Forager) -> bool {
@@ -192,14 +196,8 @@ impl View<'_> {
         if self.liveness.contacts.get(&forager.no).is_some_and(|contact| contact.draining) {
             return Some(Obstacle::Draining);
         }
-        if self.is_outdated(forager) {
-            return Some(Obstacle::Outdated);
-        }
-        if !self.state.meets(forager.no, self.graph.shape().requires(self.id.node)) {
-            return Some(Obstacle::LacksLabels);
-        }
-        if !self.has_file_support(forager) {
-            return Some(Obstacle::LacksStore);
+        if let Some(obstacle) = self.unmet_requirement(forager) {
+            return Some(obstacle);
         }
         if let Some(until) = standing.tool_quarantined_until(tool) {
             return Some(Obstacle::ToolQuarantined { left: until.since(now) });

@@ -115,6 +115,24 @@ impl WrittenNode<'_> {
         requires::read(Place { tree: self.tree.field("requires")?, path: self.path }, &mut Errors::default())
     }
 
+    /// Whether it has `inputs`.
+    pub fn has_inputs(&self) -> bool {
+        self.has_items("inputs")
+    }
+
+    /// Whether it has `outputs`.
+    pub fn has_outputs(&self) -> bool {
+        self.has_items("outputs")
+    }
+
+    fn has_items(&self, field: &str) -> bool {
+        self.tree.field(field).is_some_and(|tree| match &tree.value {
+            Value::Null => false,
+            Value::List(items) => !items.is_empty(),
+            Value::Bool(_) | Value::Number(_) | Value::String(_) | Value::Map(_) => true,
+        })
+    }
+
     /// The valid names in the `tokens` of its approval.
     pub fn approvers(&self) -> Option<Vec<Name>> {
         let tree = self.tree.field("approval")?.field("tokens")?;

@@ -68,13 +68,12 @@ pub(crate) async fn put(
     let may_expand = document::may_expand(&body);
     let read = move || read(&body, &options, &limits, &tools, now);
     let read = if may_expand { api.run_with_parse_permit(read).await? } else { api.shared.env.blocking(read).await };
-    let Checked { schedule, mut warnings, run_node, producer, level_3_feature, requests, approvers } =
+    let Checked { schedule, mut warnings, producer, level_3_feature, requests, approvers } =
         read.map_err(Problem::invalid)?;
     if let Some(feature) = level_3_feature {
         api.require_level(FeatureLevel::V3, &feature).await?;
     }
     let about_timing = antfarm_calendar::warnings(&schedule.timing, &schedule.timezone, now);
-    warnings.extend(run_node.and_then(|node| api.shell_warning(&node)));
     warnings.extend(api.approver_warnings(&approvers));
     warnings.extend(api.shared.replica.read(|state| requests.warnings(state)));
 
@@ -83,11 +82,11 @@ pub(crate) async fn put(
     if bundle.is_some() || producer.is_some() {
         api.require_files_level().await?;
     }
-    if let Some(producer) = &producer {
-        if !is_stored && api.earlier_reply().is_none() {
-            api.require_store(producer)?;
-        }
-        warnings.extend(api.store_warning(producer));
+    if let Some(producer) = &producer
+        && !is_stored
+        && api.earlier_reply().is_none()
+    {
+        api.require_store(producer)?;
     }
     let command = ScheduleCommand::Define { definition: Arc::new(schedule), bundle };
     let bytes = command.size() as u64;
@@ -152,8 +151,6 @@ struct Checked {
     /// Warnings about the schedule's graph, with paths relative to the graph.
     warnings: Vec<Fault>,
     requests: Requests,
-    /// The first node with a shell command (`run`).
-    run_node: Option<Name>,
     /// The first node with `outputs`.
     producer: Option<Name>,
     /// Describes text in the schedule that an older leader could not parse.
@@ -196,7 +193,6 @@ fn read(
     if bytes > most {
         return Err(invalid(format!("the schedule takes {bytes} bytes, more than {most}, half of limits.entry_bytes")));
     }
-    let run_node = graph.nodes.iter().find(|node| node.runs_shell()).map(|node| node.id.clone());
     let level_3_feature = match antfarm_calendar::basic_spelling(&schedule.timing) {
         Some(basic) => Some(format!("this spelling of the cron expression (write {basic:?} instead)")),
         None => schedule.level_3_field(limits).map(|field| format!("`{field}` in a schedule")),
@@ -205,7 +201,6 @@ fn read(
     Ok(Checked {
         schedule,
         warnings,
-        run_node,
         producer: first_producer(&graph),
         level_3_feature,
         requests: Requests::of(&graph),

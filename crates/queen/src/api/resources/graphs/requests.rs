@@ -1,56 +1,109 @@
-//! Warns about nodes that need labels or resources which no forager has.
+//! Warns about nodes that need a shell, the store, labels or resources, and that no forager can run.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use antfarm_model::document::{Listed, did_you_mean};
-use antfarm_model::{Fault, GraphDefinition, Labels, Name, Resources};
+use antfarm_model::{Fault, GraphDefinition, Labels, Name, NodeDefinition, Resources, SHELL_TOOL};
 use antfarm_scheduler::{Forager, ForagerState, Shortage, State};
 
-/// The most combinations of tool, pin and labels that are checked.
+/// The most groups that are checked, apart from the first with a shell command and the first with outputs.
 const MAX_GROUPS: usize = 256;
 /// The most requests of one group that are checked.
 const MAX_REQUESTS: usize = 16;
 /// The most warnings of each kind.
 const MAX_WARNINGS: usize = 16;
 
-/// A tool, a pin and required labels, which together select foragers.
-type Group = (Name, Option<Name>, Option<Arc<Labels>>);
+/// What nodes need from a forager, apart from resources.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Group {
+    tool: Name,
+    pin: Option<Name>,
+    requires: Option<Arc<Labels>>,
+    has_inputs: bool,
+    has_outputs: bool,
+}
 
-/// The largest `resources` in each group of a graph's nodes, with the path of a node that has them.
+impl Group {
+    fn of(node: &NodeDefinition) -> Self {
+        let (has_inputs, has_outputs) = files_of(node);
+        Self {
+            tool: node.tool.clone(),
+            pin: node.pin.clone(),
+            requires: node.requires.clone(),
+            has_inputs,
+            has_outputs,
+        }
+    }
+
+    fn runs_shell(&self) -> bool {
+        self.tool.as_str() == SHELL_TOOL
+    }
+
+    fn uses_store(&self) -> bool {
+        self.has_inputs || self.has_outputs
+    }
+
+    fn has_tool(&self, state: &State, forager: &Forager) -> bool {
+        forager.tools.iter().any(|no| state.tool_name(*no) == Some(&self.tool))
+    }
+
+    /// Whether the labels, the tool and the pin select the forager.
+    fn selects(&self, state: &State, forager: &Forager) -> bool {
+        self.pin.as_ref().is_none_or(|pin| *pin == forager.name)
+            && state.meets(forager.no, self.requires.as_ref())
+            && self.has_tool(state, forager)
+    }
+}
+
+/// Whether a node has inputs, and whether it has outputs.
+fn files_of(node: &NodeDefinition) -> (bool, bool) {
+    node.files.as_ref().map_or((false, false), |files| (!files.inputs.is_empty(), !files.outputs.is_empty()))
+}
+
+/// What the nodes of a graph need from foragers.
 #[derive(Default)]
-pub(crate) struct Requests(BTreeMap<Group, Vec<(Resources, String)>>);
+pub(crate) struct Requests {
+    /// The largest `resources` in each group, with the path of a node that has them.
+    groups: BTreeMap<Group, Vec<(Resources, String)>>,
+    runs_shell: bool,
+    has_outputs: bool,
+}
 
 impl Requests {
     pub(crate) fn of(graph: &GraphDefinition) -> Self {
         let mut requests = Self::default();
-        let alike = graph
-            .nodes
-            .chunk_by(|a, b| (&a.tool, &a.pin, &a.requires, &a.options) == (&b.tool, &b.pin, &b.requires, &b.options));
+        let alike = graph.nodes.chunk_by(|a, b| {
+            (&a.tool, &a.pin, &a.requires, &a.options) == (&b.tool, &b.pin, &b.requires, &b.options)
+                && files_of(a) == files_of(b)
+        });
         for node in alike.filter_map(<[_]>::first) {
             let own = node.options.as_ref().and_then(|options| options.resources.as_deref()).cloned();
-            requests.add((node.tool.clone(), node.pin.clone(), node.requires.clone()), own, || {
-                format!("nodes.{}", node.id)
-            });
+            requests.add(Group::of(node), own, || format!("nodes.{}", node.id));
             let Some(sub_graph) = node.sub_graph() else { continue };
             sub_graph.for_each_node(|inner| {
                 let Some(tool) = inner.tool() else { return };
                 let path = || format!("nodes.{}.graph.{}", node.id, inner.path(Listed::ById));
-                requests.add((tool, inner.pin(), inner.requires().map(Arc::new)), inner.resources(), path);
+                let (pin, requires) = (inner.pin(), inner.requires().map(Arc::new));
+                let (has_inputs, has_outputs) = (inner.has_inputs(), inner.has_outputs());
+                requests.add(Group { tool, pin, requires, has_inputs, has_outputs }, inner.resources(), path);
             });
         }
         requests
     }
 
     fn add(&mut self, group: Group, own: Option<Resources>, path: impl FnOnce() -> String) {
-        if self.0.len() >= MAX_GROUPS && !self.0.contains_key(&group) {
+        let is_first = (group.runs_shell() && !self.runs_shell) || (group.has_outputs && !self.has_outputs);
+        if !is_first && self.groups.len() >= MAX_GROUPS && !self.groups.contains_key(&group) {
             return;
         }
+        self.runs_shell |= group.runs_shell();
+        self.has_outputs |= group.has_outputs;
         // A missing amount comes from the manifest, so only requests with the same keys can be compared.
         let covers = |large: &Resources, small: &Resources| {
             small.fits(large) && large.amounts().map(|(key, _)| key).eq(small.amounts().map(|(key, _)| key))
         };
-        let (largest, own) = (self.0.entry(group).or_default(), own.unwrap_or_default());
+        let (largest, own) = (self.groups.entry(group).or_default(), own.unwrap_or_default());
         if !largest.iter().any(|(known, _)| covers(known, &own)) {
             largest.retain(|(known, _)| !covers(&own, known));
             largest.extend((largest.len() < MAX_REQUESTS).then(|| (own, path())));
@@ -58,60 +111,108 @@ impl Requests {
     }
 
     pub(crate) fn warnings(&self, state: &State) -> Vec<Fault> {
-        [self.unmet_labels(state), self.shortages(state)].concat()
-    }
-
-    fn unmet_labels(&self, state: &State) -> Vec<Fault> {
-        let mut paths = BTreeMap::new();
-        for ((_, _, requires), largest) in &self.0 {
-            if let Some((labels, (_, path))) = requires.as_ref().zip(largest.first()) {
-                paths.entry(labels).or_insert(path);
+        let all = self.groups.iter().flat_map(|(group, largest)| {
+            largest.iter().map(move |(own, path)| Node {
+                group,
+                request: own.or(state.tool_resources(group.tool.as_str()).unwrap_or(own)),
+                path,
+            })
+        });
+        let waiting = all.filter(|node| node.has_requirements() && !live(state).any(|it| node.can_run_on(state, it)));
+        // If a lost forager has everything that a node needs, the configuration of the others is not the cause.
+        let (mut lost, mut unmatched) = (BTreeMap::new(), Vec::new());
+        for node in waiting {
+            let mut candidates = state.foragers().filter(|it| state.forager_state(it) == ForagerState::Lost);
+            match candidates.find(|it| node.can_run_on(state, it)) {
+                Some(forager) => _ = lost.entry(&forager.name).or_insert(node.path),
+                None => unmatched.push(node),
             }
         }
-        let message = "no forager has these labels, so the node waits; `antfarm forager list` shows their labels";
-        let warnings = paths.into_iter().filter_map(|(labels, path)| {
-            let message = why_node_waits(state, |it| state.meets(it.no, Some(labels)), || message.to_owned())?;
-            Some(Fault { path: format!("{path}.requires"), position: None, message })
+        let lost = lost.into_iter().take(MAX_WARNINGS).map(|(name, path)| {
+            let message = format!(
+                "the matching forager is lost, so the node waits; start {name}, or repair its connection to the queens"
+            );
+            Fault { path: path.to_owned(), position: None, message }
         });
-        warnings.take(MAX_WARNINGS).collect()
-    }
-
-    fn shortages(&self, state: &State) -> Vec<Fault> {
-        let all = self.0.iter().flat_map(|(group, largest)| largest.iter().map(move |one| (group, one)));
-        let warnings = all.filter_map(|(group, (own, path))| {
-            let request = own.or(state.tool_resources(group.0.as_str()).unwrap_or(own));
-            if request.is_empty() {
-                return None;
-            }
-            let is_suitable = |it: &Forager| state.could_hold(it.no, &request) && is_selected(state, it, group);
-            let message = why_node_waits(state, is_suitable, || {
-                let capacities = (state.foragers().filter(|it| !it.lost && is_selected(state, it, group)))
-                    .filter_map(|it| Some((&it.name, state.forager_capacity(it.no)?.resources.clone())));
-                let (shortage, suggestion) =
-                    (Shortage::among(request.clone(), capacities), suggestion(state, &request));
-                format!("no forager is large enough, so the node waits: {shortage}{suggestion}")
-            })?;
-            Some(Fault { path: format!("{path}.resources"), position: None, message })
-        });
-        warnings.take(MAX_WARNINGS).collect()
+        lost.chain(missing_store(state, &unmatched))
+            .chain(missing_shell(state, &unmatched))
+            .chain(missing_labels(state, &unmatched))
+            .chain(unmatched.iter().filter_map(|node| shortage(state, node)).take(MAX_WARNINGS))
+            .collect()
     }
 }
 
-/// A warning, unless a suitable forager is neither lost nor stopped.
-///
-/// It names a suitable forager that is lost, because then no configuration is wrong. Otherwise it comes from `if_none`.
-pub(crate) fn why_node_waits(
-    state: &State,
-    is_suitable: impl Fn(&Forager) -> bool,
-    if_none: impl FnOnce() -> String,
-) -> Option<String> {
-    if state.foragers().any(|it| !it.lost && is_suitable(it)) {
+/// A node that represents one of the largest requests of its group.
+struct Node<'a> {
+    group: &'a Group,
+    /// Its `resources`, completed from the tool's manifest.
+    request: Resources,
+    path: &'a str,
+}
+
+impl Node<'_> {
+    fn has_requirements(&self) -> bool {
+        self.group.runs_shell() || self.group.uses_store() || self.group.requires.is_some() || !self.request.is_empty()
+    }
+
+    fn fits_on(&self, state: &State, forager: &Forager) -> bool {
+        self.request.is_empty() || state.could_hold(forager.no, &self.request)
+    }
+
+    fn can_run_on(&self, state: &State, forager: &Forager) -> bool {
+        self.fits_on(state, forager)
+            && (!self.group.uses_store() || has_store(state, forager))
+            && self.group.selects(state, forager)
+    }
+
+    fn warning(&self, field: &str, message: impl Into<String>) -> Fault {
+        Fault { path: format!("{}.{field}", self.path), position: None, message: message.into() }
+    }
+}
+
+/// The foragers that are neither lost nor stopped.
+fn live(state: &State) -> impl Iterator<Item = &Forager> {
+    state.foragers().filter(|forager| !forager.lost)
+}
+
+fn has_store(state: &State, forager: &Forager) -> bool {
+    state.forager_store(forager.no).is_some_and(|marker| Some(marker) == state.store_marker())
+}
+
+fn missing_store(state: &State, nodes: &[Node<'_>]) -> Option<Fault> {
+    let node = nodes.iter().find(|node| node.group.has_outputs)?;
+    let message = "no forager has the cluster's store, so the node waits; set store.url on a forager, and check \
+                   `antfarm store status`";
+    (!live(state).any(|it| has_store(state, it))).then(|| node.warning("outputs", message))
+}
+
+fn missing_shell(state: &State, nodes: &[Node<'_>]) -> Option<Fault> {
+    let node = nodes.iter().find(|node| node.group.runs_shell())?;
+    let message = "no forager allows shell commands, so the node waits; set `allow_shell = true` on a forager, or use \
+                   `antfarm dev --allow-shell`";
+    (!live(state).any(|it| node.group.has_tool(state, it))).then(|| node.warning("run", message))
+}
+
+/// One warning for each set of labels.
+fn missing_labels(state: &State, nodes: &[Node<'_>]) -> impl Iterator<Item = Fault> {
+    let message = "no forager has these labels and the node's tool, so the node waits; `antfarm forager list` shows \
+                   their labels";
+    let mut reported = BTreeSet::new();
+    let unmet = nodes.iter().filter(move |Node { group, .. }| {
+        let Some(labels) = &group.requires else { return false };
+        !live(state).any(|it| state.meets(it.no, Some(labels)) && group.has_tool(state, it)) && reported.insert(labels)
+    });
+    unmet.take(MAX_WARNINGS).map(move |node| node.warning("requires", message))
+}
+
+fn shortage(state: &State, node: &Node<'_>) -> Option<Fault> {
+    let selected = || live(state).filter(|it| node.group.selects(state, it));
+    if node.request.is_empty() || selected().any(|it| node.fits_on(state, it)) {
         return None;
     }
-    let lost = state.foragers().find(|it| state.forager_state(it) == ForagerState::Lost && is_suitable(it));
-    Some(lost.map_or_else(if_none, |Forager { name, .. }| {
-        format!("the matching forager is lost, so the node waits; start {name}, or repair its connection to the queens")
-    }))
+    let capacities = selected().filter_map(|it| Some((&it.name, state.forager_capacity(it.no)?.resources.clone())));
+    let (shortage, suggestion) = (Shortage::among(node.request.clone(), capacities), suggestion(state, &node.request));
+    Some(node.warning("resources", format!("no forager is large enough, so the node waits: {shortage}{suggestion}")))
 }
 
 /// Suggests a name for the first named resource that no forager has.
@@ -120,10 +221,4 @@ fn suggestion(state: &State, request: &Resources) -> String {
     let known: BTreeSet<&str> = capacities.flat_map(|it| it.resources.named.keys()).map(Name::as_str).collect();
     let unknown = request.named.keys().find(|name| !known.contains(name.as_str()));
     unknown.map(|name| did_you_mean(name.as_str(), known)).unwrap_or_default()
-}
-
-fn is_selected(state: &State, forager: &Forager, (tool, pin, requires): &Group) -> bool {
-    pin.as_ref().is_none_or(|pin| *pin == forager.name)
-        && state.meets(forager.no, requires.as_ref())
-        && forager.tools.iter().any(|no| state.tool_name(*no) == Some(tool))
 }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use antfarm_api::views::{CountsView, WarningView};
 use antfarm_model::document::{self, Format, Listed, ReadOptions, Tree};
-use antfarm_model::{Fault, GraphDefinition, Limits, Name, SHELL_TOOL, Span, ToolNo, WallTime};
+use antfarm_model::{Fault, GraphDefinition, Limits, Name, SHELL_TOOL, Span, WallTime};
 use antfarm_planted::{Bug, planted};
 use antfarm_scheduler::GraphSource;
 use axum::http::{HeaderMap, StatusCode, header};
@@ -12,7 +12,7 @@ use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
 
 use super::approvers::Approvers;
-use super::requests::{Requests, why_node_waits};
+use super::requests::Requests;
 use super::resubmit::was_removed;
 use super::upload::{acquire_permit, part_bytes};
 use crate::api::http::extract::Params;
@@ -140,8 +140,6 @@ impl Api {
 
     pub(super) fn warnings_about(&self, graph: &ParsedGraph) -> Vec<Fault> {
         let mut warnings = graph.warnings.clone();
-        warnings.extend(graph.producer.as_ref().and_then(|producer| self.store_warning(producer)));
-        warnings.extend(graph.run_node.as_ref().and_then(|node| self.shell_warning(node)));
         warnings.extend(self.approver_warnings(&graph.approvers));
         warnings.extend(self.shared.replica.read(|state| graph.requests.warnings(state)));
         warnings
@@ -160,17 +158,6 @@ impl Api {
         } else {
             Err(problem)
         }
-    }
-
-    /// A warning if `node` would wait because no forager allows shell commands.
-    pub(crate) fn shell_warning(&self, node: &Name) -> Option<Fault> {
-        let message = "no forager allows shell commands, so the node waits; set `allow_shell = true` on a forager, or use \
-                       `antfarm dev --allow-shell`";
-        let message = self.shared.replica.read(|state| {
-            let is_shell = |tool: &ToolNo| state.tool_name(*tool).is_some_and(|name| name.as_str() == SHELL_TOOL);
-            why_node_waits(state, |forager| forager.tools.iter().any(is_shell), || message.to_owned())
-        })?;
-        Some(Fault { path: format!("nodes.{node}.run"), position: None, message })
     }
 
     /// Waits for a parsing permit, then runs `read` on a blocking thread.
@@ -194,8 +181,6 @@ pub(crate) struct ParsedGraph {
     pub(super) instances: u64,
     /// Problems that do not prevent the submission.
     warnings: Vec<Fault>,
-    /// The first node with a shell command (`run`).
-    run_node: Option<Name>,
     /// The first node with `outputs`.
     pub(super) producer: Option<Name>,
     requests: Requests,
@@ -223,15 +208,12 @@ impl Reader<'_> {
             Ok((graph, about_text)) if uses_only(&graph, known) || was_removed(&graph) => {
                 let bytes = GraphSource::encode_graph(&graph);
                 let demand = Demand::of_graph(&graph, bytes.len());
-                let run_node = graph.nodes.iter().find(|node| node.runs_shell());
-                let run_node = run_node.map(|node| node.id.clone());
                 Ok(ParsedGraph {
                     id: graph.id.to_string(),
                     bytes,
                     demand,
                     instances: graph.nodes.iter().map(|node| u64::from(node.instances())).sum(),
                     warnings: [about_text, graph.warnings(now)].concat(),
-                    run_node,
                     producer: first_producer(&graph),
                     requests: Requests::of(&graph),
                     approvers: Approvers::of(&graph),

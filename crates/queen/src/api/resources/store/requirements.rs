@@ -1,11 +1,10 @@
 //! Checks that the cluster can run a graph with files, before the graph or its schedule is proposed.
 
-use antfarm_model::{Fault, FeatureLevel, GraphDefinition, Name};
-use antfarm_scheduler::{Forager, Refusal, Rule, State};
+use antfarm_model::{FeatureLevel, GraphDefinition, Name};
+use antfarm_scheduler::{Refusal, Rule, State};
 
 use crate::api::Api;
 use crate::api::http::problem::{Kind, Problem};
-use crate::api::resources::graphs::requests::why_node_waits;
 
 /// The first node with `outputs`, also in its sub-graph. A graph needs the store only if it has one, because
 /// every input is an output.
@@ -52,17 +51,5 @@ impl Api {
             Kind::NoStore,
             format!("{need}, but queen {member} has none: set store.url on every queen and forager"),
         )
-    }
-
-    /// A warning if `producer` would wait because no forager has found the cluster's store.
-    pub(crate) fn store_warning(&self, producer: &Name) -> Option<Fault> {
-        let message = "no forager has the cluster's store, so the node waits; set store.url on a forager, and check \
-                       `antfarm store status`";
-        let message = self.shared.replica.read(|state| {
-            let has_store =
-                |it: &Forager| state.forager_store(it.no).is_some_and(|it| Some(it) == state.store_marker());
-            why_node_waits(state, has_store, || message.to_owned())
-        })?;
-        Some(Fault { path: format!("nodes.{producer}.outputs"), position: None, message })
     }
 }

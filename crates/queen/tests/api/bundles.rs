@@ -216,7 +216,7 @@ async fn without_a_store_outputs_are_refused_unless_the_graph_or_schedule_was_al
 async fn the_store_and_the_shell_are_checked_after_many_other_kinds_of_node() {
     let cluster = Cluster::with_store(1, &MemoryBackend::default(), &[]).await;
     let pinned: Vec<_> = (0..300).map(|at| format!("n{at}: {{tool: echo, pin: f{at}}}")).collect();
-    let graph = format!("{{id: g, nodes: {{{}, y: {{run: ls}}, z: {{tool: echo, outputs: out}}}}}}", pinned.join(", "));
+    let graph = format!("{{id: g, nodes: {{{}, y: {{run: ls}}, z: {{run: ls, outputs: out}}}}}}", pinned.join(", "));
     let warnings = cluster.client().submit(graph, "application/yaml").await.expect("it is valid").graph.warnings;
     assert_eq!(warnings.iter().map(|warning| &warning.path).collect::<Vec<_>>(), ["nodes.z.outputs", "nodes.y.run"]);
 }

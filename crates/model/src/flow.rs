@@ -89,7 +89,7 @@ pub struct SubGraph {
     /// The node's `inputs`: the nodes outside whose files the sub-graph's nodes may take. In a compiled child they
     /// are numbered after its own nodes.
     pub imports: Vec<(Name, NodeNo)>,
-    /// Whether any of its nodes has inputs or outputs, at any depth.
+    /// Whether any of its nodes has `inputs` or `outputs`, at any depth. An empty list counts.
     pub uses_store: bool,
 }
 

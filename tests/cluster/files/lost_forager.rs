@@ -9,7 +9,7 @@ use crate::support::fixtures::GRAPH_TIMEOUT;
 const LOST: &str = "the matching forager is lost, so the node waits; start forager-1";
 
 #[test]
-fn submit_names_a_lost_forager_only_if_it_has_everything_that_a_node_needs() {
+fn submit_names_a_lost_forager_only_if_its_configuration_matches_the_node() {
     let shared = Scratch::new();
     let forager = "allow_shell = true\nlabels = {gpu = 't4'}\nresources = {seats = 1}\n";
     let cluster = with_store(&shared, "lease.ttl = '5s'\nlease.heartbeat = '200ms'\n", forager).start();

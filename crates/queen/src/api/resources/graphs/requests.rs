@@ -119,7 +119,7 @@ impl Requests {
             })
         });
         let waiting = all.filter(|node| node.has_requirements() && !live(state).any(|it| node.can_run_on(state, it)));
-        // If a lost forager has everything that a node needs, the configuration of the others is not the cause.
+        // If a lost forager's configuration matches a node, the configuration of the others is not the cause.
         let (mut lost, mut unmatched) = (BTreeMap::new(), Vec::new());
         for node in waiting {
             let mut candidates = state.foragers().filter(|it| state.forager_state(it) == ForagerState::Lost);

@@ -95,13 +95,11 @@ const MAY_DEPEND_ON: [(&str, &[&str]); 26] = [
 ];
 
 /// External libraries, each with the only crate that may use it.
-const ONLY_IN: [(&str, &str); 10] = [
+const ONLY_IN: [(&str, &str); 8] = [
     ("bincode", "binary"),
     ("cel", "condition"),
     ("object_store", "store"),
     ("openraft", "replication"),
-    ("openraft-macros", "replication"),
-    ("openraft-rt", "replication"),
     ("openraft-rt-tokio", "replication"),
     ("rcgen", "tls"),
     ("rustls", "tls"),

@@ -171,6 +171,7 @@ impl ReplicaConfig {
         Config {
             cluster_name: self.cluster.to_string(),
             enable_tick: false,
+            enable_elect: false,
             heartbeat_interval: OPENRAFT_HEARTBEAT_MS,
             election_timeout_min: OPENRAFT_ELECTION_MS,
             election_timeout_max: OPENRAFT_ELECTION_MS + 1,
@@ -182,7 +183,7 @@ impl ReplicaConfig {
             replication_lag_threshold: u64::MAX,
             max_in_snapshot_log_to_keep: if planted(Bug::PurgedAtOnce) { 0 } else { self.entries_kept },
             purge_batch_size: PURGE_BATCH_ENTRIES.min(self.entries_between_checks()),
-            backoff: RECONNECT_BACKOFF.to_owned(),
+            backoff: Some(RECONNECT_BACKOFF.to_owned()),
             ..Config::default()
         }
         .validate()

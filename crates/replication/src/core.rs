@@ -25,7 +25,7 @@ use crate::feed::Feed;
 use crate::levels::{self, SupportedLevels};
 use crate::member::{Member, RaftMember};
 use crate::membership::{Change, Changed};
-use crate::metrics::Metrics;
+use crate::metrics::{Metrics, Role};
 use crate::raft_id::RaftId;
 use crate::replica::ConfirmedLeadership;
 use crate::state_machine::StateMachine;
@@ -371,18 +371,23 @@ impl RaftCore {
     }
 }
 
-/// Publishes the leadership and the members from openraft's metrics, and reports openraft's fatal errors. A leader
-/// whose disk has stalled is published as a follower, because openraft may be blocked on that disk and still report the
-/// leader role.
+/// Publishes the role, the leadership and the members from openraft's metrics, and reports openraft's fatal errors. The
+/// leadership of a member whose disk has stalled is published as lost, because openraft may be blocked on that disk and
+/// still report that it leads.
 pub(crate) async fn watch_metrics(
     metrics: Metrics,
     mut disk_stalled: watch::Receiver<bool>,
-    (leadership, members): (watch::Sender<Leadership>, watch::Sender<BTreeMap<MemberId, Member>>),
+    (role, leadership, members): (
+        watch::Sender<Role>,
+        watch::Sender<Leadership>,
+        watch::Sender<BTreeMap<MemberId, Member>>,
+    ),
     peers: watch::Sender<BTreeMap<RaftId, RaftMember>>,
     failure: watch::Sender<Option<Failure>>,
 ) {
     let mut receiver = metrics.receiver();
     loop {
+        role.send_if_modified(|known| std::mem::replace(known, metrics.role()) != *known);
         let now = match metrics.leadership() {
             Leadership::Leading { .. } if *disk_stalled.borrow_and_update() => Leadership::Following { leader: None },
             now @ (Leadership::Leading { .. } | Leadership::Following { .. }) => now,

@@ -22,7 +22,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use openraft::Raft;
-use openraft::async_runtime::watch::WatchReceiver;
 use openraft::errors::Fatal;
 use openraft::raft::{TransferLeaderError, TransferLeaderRequest, TransferLeaderResponse};
 use tokio::sync::{mpsc, watch};
@@ -114,7 +113,7 @@ impl Failover {
     pub(crate) async fn run(mut self) {
         let mut links = self.context.links.changes();
         // The failover rate limit is measured from when a leader is first seen, so wake whenever the vote changes.
-        let mut votes = self.raft.server_metrics();
+        let mut votes = self.context.role.subscribe();
         let (found, mut silences) = watch::channel(None);
         self.context.tasks.spawn(silence::watch_leader(self.context.clone(), self.peers.clone(), found));
         let mut wake = None;

@@ -66,8 +66,12 @@ impl Identity {
 /// The generation of the member that a log belongs to, for tools that inspect a replica.
 #[doc(hidden)]
 pub fn stored_generation(engine: &dyn LogEngine) -> u16 {
+    stored_id(engine).map_or(0, RaftId::generation)
+}
+
+pub(crate) fn stored_id(engine: &dyn LogEngine) -> Option<RaftId> {
     let identity = engine.fact(Fact::Identity).and_then(|bytes| codec::decode::<Identity>(Kind::Identity, &bytes).ok());
-    identity.map_or(0, |identity| identity.id.generation())
+    identity.map(|identity| identity.id)
 }
 
 /// Whether a replica has neither entries nor a vote.

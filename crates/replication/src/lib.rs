@@ -49,10 +49,9 @@ mod types;
 mod watched_engine;
 
 #[cfg(test)]
+mod openraft_follower_tests;
+#[cfg(test)]
 mod openraft_suite;
-
-// These crates are direct dependencies only so that their versions are pinned.
-use {openraft_macros as _, openraft_rt as _};
 
 /// The length and limit of one of a replica's queues.
 pub use antfarm_storage::QueueLength;

@@ -17,6 +17,7 @@ use openraft::storage::{IOFlushed, RaftLogStorage};
 use openraft::{LogState, OptionalSend, RaftLogReader};
 use tokio::sync::oneshot;
 
+use crate::identity::stored_id;
 use crate::record::{decode_entry, decode_log_id, decode_vote, encode_entry, encode_log_id, encode_vote};
 use crate::timing::LastSync;
 use crate::types::{LeaderId, LogId, RaftEntry, Types, Vote};
@@ -119,7 +120,15 @@ impl RaftLogReader<Types> for LogStore {
     }
 
     async fn read_vote(&mut self) -> io::Result<Option<Vote>> {
-        self.engine.vote().map(|bytes| decode_vote(&bytes)).transpose()
+        let mut vote = self.engine.vote().map(|bytes| decode_vote(&bytes)).transpose()?;
+        // With this injected bug, a restarted leader campaigns for its old term, and counts the votes that it had.
+        if planted(Bug::OfficeResumed)
+            && let Some(Vote { leader_id, committed: true }) = &mut vote
+            && stored_id(&*self.engine).is_some_and(|id| id.0 == leader_id.voted_for)
+        {
+            leader_id.term = leader_id.term.saturating_sub(1);
+        }
+        Ok(vote)
     }
 }
 

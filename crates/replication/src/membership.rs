@@ -323,6 +323,9 @@ impl RaftCore {
                 error @ (ChangeMembershipError::EmptyMembership(_)
                 | ChangeMembershipError::LearnerNotFound(_)
                 | ChangeMembershipError::UnsupportedMembershipTransition(_)
+                | ChangeMembershipError::UnprovenReadWriteIntersection(_)
+                | ChangeMembershipError::WriteVoterWithoutReceiveLogs(_)
+                | ChangeMembershipError::UserDefined(_)
                 | ChangeMembershipError::NodeMetadataChanged(_)),
             ) => {
                 tracing::error!(%error, "a planned configuration was refused by the log: this is a bug");

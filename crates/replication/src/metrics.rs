@@ -16,7 +16,7 @@ use crate::error::Failure;
 use crate::member::RaftMember;
 use crate::raft_id::RaftId;
 use crate::status::{Leadership, MemberStatus, ReplicaStatus};
-use crate::types::{LogId, StoredMembership, Types};
+use crate::types::{LogId, StoredMembership, Types, Vote};
 
 type Receiver = WatchReceiverOf<Types, RaftMetrics<Types>>;
 
@@ -27,6 +27,22 @@ pub(crate) struct Metrics {
     receiver: Receiver,
     /// The highest commit index reported so far.
     commit_index: Arc<AtomicU64>,
+}
+
+/// A member's part in the cluster. Tasks wait for it to change, because openraft's server metrics also change with each
+/// message from the leader.
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+pub(crate) struct Role {
+    vote: Option<Vote>,
+    state: ServerState,
+    /// The entries of the effective and the committed configuration.
+    configurations: [Option<LogId>; 2],
+}
+
+impl Role {
+    pub(crate) fn term(&self) -> u64 {
+        self.vote.map_or(0, |vote| vote.leader_id.term)
+    }
 }
 
 impl Metrics {
@@ -41,6 +57,14 @@ impl Metrics {
 
     fn read<T>(&self, f: impl FnOnce(&RaftMetrics<Types>) -> T) -> T {
         f(&self.receiver.borrow_watched())
+    }
+
+    pub(crate) fn role(&self) -> Role {
+        self.read(|metrics| Role {
+            vote: Some(metrics.vote),
+            state: metrics.state,
+            configurations: [*metrics.membership_config.log_id(), *metrics.committed_membership_config.log_id()],
+        })
     }
 
     pub(crate) fn leadership(&self) -> Leadership {

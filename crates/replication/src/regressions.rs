@@ -7,7 +7,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use antfarm_model::{LogIndex, MemberId};
-use openraft::raft::{AppendEntriesRequest, AppendEntriesResponse};
+use openraft::raft::{AppendEntriesRequest, AppendError, AppendResult};
 use tokio::time::Instant;
 
 use crate::membership::Removed;
@@ -51,7 +51,6 @@ pub(crate) struct Sent<'a> {
     /// The follower's last acknowledged entry, if that is at or after the request's `prev_log_id`. A conflict response
     /// then proves that the follower lost entries.
     must_have: Option<LogId>,
-    last: Option<LogId>,
 }
 
 impl Regressions {
@@ -63,8 +62,7 @@ impl Regressions {
         let acknowledged =
             followers.get(&member).filter(|known| known.term == term).and_then(|known| known.acknowledged);
         let must_have = acknowledged.filter(|_| previous <= acknowledged);
-        let last = request.entries.last().map(|entry| entry.log_id).or(previous);
-        Sent { regressions: self, member, term, must_have, last }
+        Sent { regressions: self, member, term, must_have }
     }
 
     pub(crate) fn recent(&self, removed: &Removed) -> Vec<LogRegression> {
@@ -79,8 +77,8 @@ impl Regressions {
 }
 
 impl Sent<'_> {
-    pub(crate) fn on_response(self, response: &AppendEntriesResponse<Types>) {
-        let Self { regressions, member, term, must_have, last } = self;
+    pub(crate) fn on_response(self, response: &AppendResult<Types>) {
+        let Self { regressions, member, term, must_have } = self;
         let mut followers = regressions.followers();
         let follower = followers.entry(member).or_default();
         if term < follower.term {
@@ -90,10 +88,9 @@ impl Sent<'_> {
             (follower.term, follower.acknowledged) = (term, None);
         }
         match (response, must_have) {
-            (AppendEntriesResponse::Success, _) => follower.acknowledge(last),
-            (AppendEntriesResponse::PartialSuccess(last), _) => follower.acknowledge(*last),
-            (AppendEntriesResponse::Conflict, Some(lost)) => follower.regress(member, LogIndex(lost.index)),
-            (AppendEntriesResponse::Conflict | AppendEntriesResponse::HigherVote(_), _) => {}
+            (Ok(last), _) => follower.acknowledge(*last),
+            (Err(AppendError::Conflict { .. }), Some(lost)) => follower.regress(member, LogIndex(lost.index)),
+            (Err(AppendError::Conflict { .. } | AppendError::HigherVote(_)), _) => {}
         }
     }
 }

@@ -29,12 +29,7 @@ pub(crate) enum SnapshotContent {
 }
 
 /// openraft's snapshot type: the content and its metadata.
-pub(crate) type RaftSnapshot = openraft::Snapshot<
-    openraft::vote::leader_id_std::CommittedLeaderId<u64>,
-    u64,
-    crate::member::RaftMember,
-    SnapshotContent,
->;
+pub(crate) type RaftSnapshot = openraft::type_config::alias::SnapshotOf<Types, SnapshotContent>;
 
 /// The snapshot metadata, as stored in a file's header and sent at the start of a transfer.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

@@ -89,6 +89,7 @@ async fn assemble(
         levels: Levels::new(max_level, engine.clone()),
         lineage: Lineage::default(),
         regressions: Regressions::default(),
+        role: watch::Sender::default(),
     });
     let members = watch::Sender::new(BTreeMap::new());
     let peers = Arc::new(Peers::new(context.clone(), members.subscribe()));
@@ -115,7 +116,7 @@ async fn assemble(
         raft: raft.clone(),
         metrics: metrics.clone(),
         feed: feed.clone(),
-        engine: engine.clone(),
+        engine,
         peers,
         context: context.clone(),
         leadership: watch::Sender::new(Leadership::Following { leader: None }),
@@ -128,7 +129,7 @@ async fn assemble(
         drafting,
         config,
     });
-    let hints = (core.leadership.clone(), core.members.clone());
+    let hints = (context.role.clone(), core.leadership.clone(), core.members.clone());
     tasks.spawn(watch_metrics(metrics, disk_stalled.subscribe(), hints, members.clone(), core.failure.clone()));
     tasks.spawn(disk_watch.clone().run(core.config.disk_stall_limit(), disk_stalled.clone()));
     let (failure_reports, received_reports) = mpsc::channel(failover::MAX_QUEUED_REPORTS);
@@ -141,12 +142,10 @@ async fn assemble(
     let handler = Handler {
         voter,
         describer: Describer { core: core.clone(), is_enabled: repair.enabled },
-        installer: transport::Installer::new(raft.clone(), tasks.clone()),
         disk_stalled: disk_stalled.subscribe(),
         context,
         raft,
         files,
-        engine,
         initial_members: core.config.initial_members.keys().map(|id| id.0).collect(),
         process_start,
         failure_reports,

@@ -96,7 +96,7 @@ impl StateMachine {
     fn apply_one(
         &mut self,
         id: LogId,
-        payload: EntryPayload<Payload, u64, crate::member::RaftMember>,
+        payload: EntryPayload<Payload, crate::types::Membership>,
     ) -> io::Result<EntryOutcome> {
         let position = Position { index: LogIndex(id.index), term: id.leader_id.term };
         self.last = Some(id);

@@ -24,7 +24,9 @@ impl RaftTypeConfig for Types {
     type Term = u64;
     type LeaderId = LeaderId;
     type Vote = openraft::Vote<Self::LeaderId>;
-    type Payload = EntryPayload<Payload, u64, RaftMember>;
+    type Membership = Membership;
+    type MembershipEdit = openraft::impls::ChangeMembers<u64, RaftMember>;
+    type Payload = EntryPayload<Payload, Membership>;
     type Entry = openraft::Entry<CommittedLeaderId<u64>, Self::Payload>;
     type AsyncRuntime = Runtime;
     type Responder<T>
@@ -41,10 +43,10 @@ impl RaftTypeConfig for Types {
 pub(crate) type LogId = openraft::LogId<CommittedLeaderId<u64>>;
 pub(crate) type LeaderId = leader_id_std::LeaderId<u64, u64>;
 pub(crate) type Vote = openraft::Vote<LeaderId>;
-pub(crate) type RaftEntry = openraft::Entry<CommittedLeaderId<u64>, EntryPayload<Payload, u64, RaftMember>>;
+pub(crate) type RaftEntry = openraft::Entry<CommittedLeaderId<u64>, EntryPayload<Payload, Membership>>;
 pub(crate) type Membership = openraft::Membership<u64, RaftMember>;
-pub(crate) type StoredMembership = openraft::StoredMembership<CommittedLeaderId<u64>, u64, RaftMember>;
-pub(crate) type SnapshotMeta = openraft::SnapshotMeta<CommittedLeaderId<u64>, u64, RaftMember>;
+pub(crate) type StoredMembership = openraft::StoredMembership<CommittedLeaderId<u64>, Membership>;
+pub(crate) type SnapshotMeta = openraft::SnapshotMeta<CommittedLeaderId<u64>, Membership>;
 
 /// Builds the log id of the entry at `index` in `term`.
 pub(crate) fn log_id(term: u64, index: u64) -> LogId {

@@ -60,7 +60,7 @@ impl Timer {
 
     /// Triggers heartbeats on a leader and campaigns on a follower, until the replica stops.
     pub(crate) async fn run(mut self) {
-        let mut server = self.raft.server_metrics();
+        let (server, mut role) = (self.raft.server_metrics(), self.context.role.subscribe());
         loop {
             let leads = {
                 let server = server.borrow_watched();
@@ -68,7 +68,7 @@ impl Timer {
                 server.state == ServerState::Leader
             };
             let Ok(pause) = (if leads { self.lead().await } else { self.follow().await }) else { return };
-            if let Ok(Err(_)) = timeout(pause, server.changed()).await {
+            if let Ok(Err(_)) = timeout(pause, role.changed()).await {
                 return;
             }
         }

@@ -44,15 +44,16 @@ impl Voter {
         Ok(VoteResponse { vote_granted, ..refusal })
     }
 
-    /// Handles a vote request. A granted vote is durable when this returns.
-    pub(crate) async fn vote(&self, request: VoteRequest<Types>) -> Reply {
-        if !request.leadership_transfer
-            && let (refusal, true) = self.refusal().await?
-        {
+    /// Handles a vote request. A live leader is no reason to refuse a leadership transfer. A granted vote is durable
+    /// when this returns.
+    pub(crate) async fn vote(&self, request: VoteRequest<Types>, is_transfer: bool) -> Reply {
+        let (refusal, has_leader) = self.refusal().await?;
+        if has_leader && !is_transfer {
             return Ok(refusal);
         }
-        // Setting `leadership_transfer` only disables openraft's own leader stickiness.
-        let response = self.raft.vote(VoteRequest { leadership_transfer: true, ..request }).await?;
+        // openraft skips its own leader stickiness only for a transfer from the leader that this member follows, which
+        // need not be the candidate's last leader. If a new leader appears in between, openraft rightly refuses.
+        let response = self.raft.vote(VoteRequest { leadership_transfer_from: Some(refusal.vote), ..request }).await?;
         if response.vote_granted {
             self.granted().vote_at = Some(self.context.env.monotonic());
         }

@@ -150,7 +150,7 @@ mod tests {
     /// The voters and learners after `change`, given that member 9 was removed earlier.
     fn after(change: &Change) -> Result<Option<Members>, ChangeError> {
         let next = next(&current(), &BTreeSet::from([MemberId(9)]), change)?;
-        Ok(next.map(|next| (next.voter_ids().collect(), next.learner_ids().collect())))
+        Ok(next.map(|next| (next.voter_ids().collect(), next.non_write_voter_ids().collect())))
     }
 
     #[test]

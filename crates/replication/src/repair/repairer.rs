@@ -52,7 +52,7 @@ impl Repairer {
 
     /// Runs until the replica stops.
     pub(crate) async fn run(mut self) {
-        let mut server = self.core.raft.server_metrics();
+        let (server, mut role) = (self.core.raft.server_metrics(), self.core.context.role.subscribe());
         loop {
             let (stored, leads) = {
                 let server = server.borrow_watched();
@@ -67,7 +67,7 @@ impl Repairer {
                 sleep(TICK).await;
             } else {
                 self.learners.clear();
-                if server.changed().await.is_err() {
+                if role.changed().await.is_err() {
                     return;
                 }
             }
@@ -93,7 +93,7 @@ impl Repairer {
     fn track_learners(&mut self, current: &Membership) {
         let RaftCore { context, metrics, feed, .. } = &*self.core;
         let before = std::mem::take(&mut self.learners);
-        for id in current.learner_ids().map(RaftId).filter(|id| context.timing.is_alive(*id)) {
+        for id in current.non_write_voter_ids().map(RaftId).filter(|id| context.timing.is_alive(*id)) {
             let progress = match before.get(&id).copied() {
                 None => Progress::CatchingUp { to: *feed.applied().borrow() },
                 Some(Progress::CatchingUp { to }) if metrics.matched(id) >= Some(to) => {

@@ -39,6 +39,17 @@ impl Appender {
     /// openraft takes the response as proof that the follower accepted this leader after the call began. Leases and
     /// reads depend on that, so the response must never come from a cache or from an earlier request.
     pub(super) async fn send(&mut self, append: AppendV1, last: Option<LogId>) -> Result<Response, CallError> {
+        // openraft lets the requests of a closed stream finish. A former leader would therefore go on sending its
+        // queued batch and repeating its heartbeat, which resets the follower's election timer.
+        let (term, mut role) = (Vote::from(append.vote).leader_id.term, self.context.role.subscribe());
+        tokio::select! {
+            biased;
+            _ = role.wait_for(|role| role.term() > term) => Err(CallError::Deposed),
+            response = self.send_if_missing(append, last) => response,
+        }
+    }
+
+    async fn send_if_missing(&mut self, append: AppendV1, last: Option<LogId>) -> Result<Response, CallError> {
         // Without this probe, a new leader would search for the end of the follower's log by sending full batches, most
         // of which the follower already has. To avoid that, first send an empty request that checks whether the
         // follower has `last`, and send the batch only if it does not.

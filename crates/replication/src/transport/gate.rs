@@ -1,8 +1,8 @@
 //! Stops a leader from sending when it has lost its quorum or its disk has stalled, so that followers can replace it.
 //!
 //! If the network loses only the responses, each heartbeat and entry still resets the followers' election timers.
-//! openraft's [`quorum_loss_probe_interval`](openraft::Config) pauses only heartbeats, in phases of equal length, so
-//! this module pauses both heartbeats and entries instead. A pause must outlast a follower's longest election wait.
+//! openraft's [`quorum_loss_probe_interval`](openraft::Config) cannot follow the measured timeouts and ignores the
+//! disk, so this module pauses heartbeats and entries instead. A pause must outlast a follower's longest election wait.
 //! Between pauses, the leader sends briefly to probe for a quorum.
 
 use std::sync::Arc;

@@ -5,14 +5,15 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
+use antfarm_planted::{Bug, planted};
 use antfarm_storage::SnapshotFiles;
 use futures_util::future::BoxFuture;
 use futures_util::stream::{BoxStream, Stream, StreamExt};
 use openraft::errors::{ErrorSource, NetworkError, RPCError, ReplicationClosed, StreamingError, Timeout, Unreachable};
 use openraft::network::{RPCOption, stream_append_sequential};
 use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, StreamAppendResult, TransferLeaderRequest,
-    TransferLeaderResponse, VoteRequest, VoteResponse,
+    AppendEntriesRequest, AppendResult, SnapshotResponse, TransferLeaderRequest, TransferLeaderResponse, VoteRequest,
+    VoteResponse,
 };
 use openraft::{OptionalSend, RPCTypes, RaftNetworkFactory, RaftNetworkV2, StorageError};
 
@@ -94,7 +95,9 @@ impl Network {
 
     fn error(&self, error: &CallError, action: RPCTypes, within: Duration) -> RPCError<Types> {
         match error {
-            CallError::Unreachable { .. } | CallError::Failed => RPCError::Unreachable(Unreachable::new(error)),
+            CallError::Unreachable { .. } | CallError::Failed | CallError::Deposed => {
+                RPCError::Unreachable(Unreachable::new(error))
+            }
             CallError::Broken => RPCError::Network(NetworkError::new(error)),
             CallError::Timeout => {
                 let (id, target) = (self.context.identity.id.0, self.target.0);
@@ -148,17 +151,17 @@ impl RaftNetworkV2<Types> for Network {
         &mut self,
         rpc: AppendEntriesRequest<Types>,
         _option: RPCOption,
-    ) -> Result<AppendEntriesResponse<Types>, RPCError<Types>> {
+    ) -> Result<AppendResult<Types>, RPCError<Types>> {
         if self.gate.is_closed(self.target) {
             let silent = Unreachable::from_string("quorum lost or disk stalled: this leader has stopped sending");
             return Err(RPCError::Unreachable(silent));
         }
-        let append = convert::append_to_wire(&rpc).map_err(|error| RPCError::Unreachable(Unreachable::new(&error)))?;
+        let append = convert::append_to_wire(&rpc);
         let last = rpc.entries.last().map(|entry| entry.log_id);
         let sent = self.context.regressions.sending(self.target, &rpc);
         match self.appender.send(append, last).await {
             Ok(Response::Append(answer)) => {
-                let answer = convert::append_response_from_wire(answer);
+                let answer = convert::append_response_from_wire(&rpc, answer).ok_or_else(unexpected)?;
                 sent.on_response(&answer);
                 Ok(answer)
             }
@@ -171,7 +174,7 @@ impl RaftNetworkV2<Types> for Network {
         &mut self,
         requests: S,
         option: RPCOption,
-    ) -> BoxFuture<'_, Result<BoxStream<'_, Result<StreamAppendResult<Types>, RPCError<Types>>>, RPCError<Types>>>
+    ) -> BoxFuture<'_, Result<BoxStream<'_, Result<AppendResult<Types>, RPCError<Types>>>, RPCError<Types>>>
     where
         S: Stream<Item = AppendEntriesRequest<Types>> + OptionalSend + Unpin + 'static,
     {
@@ -185,6 +188,9 @@ impl RaftNetworkV2<Types> for Network {
     ) -> Result<VoteResponse<Types>, RPCError<Types>> {
         let response = self.call_control(&Request::Vote(convert::vote_to_wire(&rpc)), RPCTypes::Vote).await?;
         let Response::Vote(answer) = response else { return Err(unexpected()) };
+        if planted(Bug::OfficeResumed) && Vote::from(answer.vote).leader_id == rpc.vote.leader_id {
+            return Ok(VoteResponse::new(rpc.vote, None, true));
+        }
         if answer.granted {
             self.context.timing.record_following(self.target);
         }

@@ -339,6 +339,7 @@ mod tests {
             links: Links::default(),
             lineage: crate::lineage::Lineage::default(),
             regressions: crate::regressions::Regressions::default(),
+            role: watch::Sender::default(),
             admission: crate::repair::Admission::new(false),
             env,
         })

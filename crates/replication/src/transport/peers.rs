@@ -14,6 +14,7 @@ use crate::levels::Levels;
 use crate::lineage::Lineage;
 use crate::member::RaftMember;
 use crate::membership::Removed;
+use crate::metrics::Role;
 use crate::raft_id::RaftId;
 use crate::regressions::Regressions;
 use crate::repair::Admission;
@@ -41,6 +42,7 @@ pub(crate) struct Context {
     pub(crate) lineage: Lineage,
     pub(crate) regressions: Regressions,
     pub(crate) admission: Admission,
+    pub(crate) role: watch::Sender<Role>,
 }
 
 impl Context {
@@ -64,6 +66,8 @@ pub(crate) enum CallError {
     Timeout,
     #[error("the peer failed to handle the request")]
     Failed,
+    #[error("this member no longer leads")]
+    Deposed,
 }
 
 /// A replica's outgoing connections to its peers.
@@ -114,7 +118,7 @@ impl Peers {
     }
 
     fn connection(&self, member: RaftId, address: &str, purpose: Purpose) -> OutboundConnection {
-        // openraft keeps its clients when a member moves, so the caller's address may be out of date.
+        // A caller that began before the member moved has its old address.
         let current = self.members.borrow().get(&member).filter(|at| at.raft != address).map(|at| at.raft.clone());
         let address = current.as_deref().unwrap_or(address);
         let mut connections = self.connections.lock().unwrap_or_else(PoisonError::into_inner);

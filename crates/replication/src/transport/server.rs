@@ -9,10 +9,10 @@ use std::time::Duration;
 
 use antfarm_env::{Handshake, Listener, Stream};
 use antfarm_model::FeatureLevel;
-use antfarm_storage::{LogEngine, SnapshotFiles};
+use antfarm_storage::SnapshotFiles;
 use bytes::Bytes;
 use openraft::Raft;
-use openraft::raft::{AppendEntriesRequest, AppendEntriesResponse};
+use openraft::raft::{AppendEntriesRequest, AppendError, AppendResult};
 use tokio::io::WriteHalf;
 use tokio::sync::{Semaphore, mpsc, oneshot, watch};
 use tokio::time::{Instant, sleep, timeout};
@@ -22,7 +22,6 @@ use crate::codec::{self, Kind};
 use crate::drafts::Drafting;
 use crate::election::Voter;
 use crate::failover::{Campaigns, take_over};
-use crate::log_store::durable;
 use crate::raft_id::RaftId;
 use crate::record::RepairsV3;
 use crate::repair::Describer;
@@ -32,7 +31,6 @@ use crate::transport::frame::write_frame;
 use crate::transport::hello::{self, Accepted, Connection, HandshakeError, Refusal};
 use crate::transport::incoming::Incoming;
 use crate::transport::inquiry;
-use crate::transport::installer::Installer;
 use crate::transport::peers::Context;
 use crate::transport::wire::{FailureReportV1, ProcessStartV1, Purpose, Request, Response, StatusV1};
 use crate::types::Types;
@@ -55,8 +53,6 @@ pub(crate) struct Handler {
     pub(crate) context: Arc<Context>,
     pub(crate) raft: Raft<Types, StateMachine>,
     pub(crate) files: SnapshotFiles,
-    pub(crate) installer: Installer,
-    pub(crate) engine: Arc<dyn LogEngine>,
     /// The ids in this replica's `initial_members`. Empty if it joins an existing cluster.
     pub(crate) initial_members: Vec<u64>,
     pub(crate) process_start: ProcessStartV1,
@@ -66,7 +62,7 @@ pub(crate) struct Handler {
     pub(crate) drafting: Drafting,
     pub(crate) describer: Describer,
     pub(crate) voter: Arc<Voter>,
-    /// Whether the disk has stalled. During a stall, heartbeats are acknowledged only after pending writes are durable.
+    /// Whether the disk has stalled. During a stall, no heartbeat is acknowledged.
     pub(crate) disk_stalled: watch::Receiver<bool>,
     /// One shutdown handle per peer and purpose. A new connection replaces the handle, which closes the old connection.
     pub(crate) connections: Mutex<BTreeMap<(RaftId, Purpose), oneshot::Sender<()>>>,
@@ -221,18 +217,15 @@ impl Handler {
         }
     }
 
-    /// Passes an `AppendEntries` request to openraft, which responds once everything accepted so far is durable.
+    /// Passes an `AppendEntries` request to openraft, which responds once the request's last entry is durable.
     ///
-    /// A heartbeat is acknowledged without waiting for durability. This is safe because the acknowledgement makes no
-    /// claim about the log. It claims only that this member had granted no later vote when the request arrived, and the
-    /// vote in memory, which is never older than the vote on disk, is enough to check that.
-    async fn append(
-        &self,
-        purpose: Purpose,
-        request: AppendEntriesRequest<Types>,
-    ) -> io::Result<AppendEntriesResponse<Types>> {
+    /// openraft holds back all responses while it installs a snapshot, so a heartbeat is acknowledged as soon as
+    /// openraft has accepted it. This is safe because the acknowledgement makes no claim about the log. It claims only
+    /// that this member had granted no later vote when the request arrived, and the vote in memory, which is never
+    /// older than the vote on disk, is enough to check that.
+    async fn append(&self, purpose: Purpose, request: AppendEntriesRequest<Types>) -> io::Result<AppendResult<Types>> {
         let (vote, previous) = (request.vote, request.prev_log_id);
-        let skips_sync = purpose == Purpose::Heartbeat && request.entries.is_empty() && !*self.disk_stalled.borrow();
+        let is_heartbeat = purpose == Purpose::Heartbeat && request.entries.is_empty();
         // Use `external_request`, because `with_raft_state` would log an error whenever openraft responds first and
         // this future is dropped.
         let is_accepted = async {
@@ -244,11 +237,16 @@ impl Handler {
             check.await.is_ok() && receiver.await == Ok(true)
         };
         // The branches are polled in order, so openraft handles the request before it runs the `is_accepted` check.
-        tokio::select! {
+        let response = tokio::select! {
             biased;
-            response = self.raft.append_entries(request) => response.map_err(io::Error::other),
-            true = is_accepted, if skips_sync => Ok(AppendEntriesResponse::Success),
+            response = self.raft.append_entries(request) => response.map_err(io::Error::other)?,
+            true = is_accepted, if is_heartbeat => Ok(previous),
+        };
+        // A member that cannot write must not count towards its leader's quorum.
+        if is_heartbeat && response.is_ok() {
+            self.disk_stalled.clone().wait_for(|is_stalled| !is_stalled).await.map_err(io::Error::other)?;
         }
+        Ok(response)
     }
 
     async fn answer(
@@ -269,15 +267,15 @@ impl Handler {
                     self.context.lineage.set_source(member);
                 }
                 let answer = self.append(purpose, request).await?;
-                if !matches!(answer, AppendEntriesResponse::HigherVote(_)) {
+                if !matches!(answer, Err(AppendError::HigherVote(_))) {
                     self.context.leader_contact.record(member);
                 }
                 Response::Append(convert::append_response_to_wire(&answer))
             }
             Request::Vote(request) => {
-                let request = convert::vote_from_wire(request);
+                let (is_transfer, request) = (request.leadership_transfer, convert::vote_from_wire(request));
                 let (term, candidate) = (request.vote.leader_id.term, request.vote.leader_id.voted_for);
-                let answer = self.voter.vote(request).await.map_err(io::Error::other)?;
+                let answer = self.voter.vote(request, is_transfer).await.map_err(io::Error::other)?;
                 if answer.vote_granted {
                     tracing::debug!(term, candidate, "vote granted");
                 }
@@ -327,10 +325,8 @@ impl Handler {
             }
             Request::SnapshotEnd(end) => {
                 let snapshot = incoming.take().ok_or(io::ErrorKind::InvalidInput)?.end(end)?;
-                let installed = self.installer.install(end.vote.into(), snapshot).await?;
-                // The leader treats the reply as proof of durability, but openraft skips a snapshot that the log
-                // already covers, even if those entries are only in memory. So wait for all queued writes.
-                durable(|on_durable| self.engine.append(Vec::new(), on_durable)).await.map_err(io::Error::other)?;
+                let installed =
+                    raft.install_full_snapshot(end.vote.into(), snapshot).await.map_err(io::Error::other)?;
                 Response::Installed { vote: installed.vote.into() }
             }
         })

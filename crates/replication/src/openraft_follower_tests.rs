@@ -1,19 +1,22 @@
-//! Tests a follower that receives a second snapshot while it installs the first.
+//! Tests the behavior of an openraft follower that the transport and the election timer rely on or work around.
 
+use std::collections::BTreeMap;
 use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
 
 use antfarm_env::{Env, SystemEnvironment};
 use antfarm_model::{FeatureLevel, MemberId, Name};
 use antfarm_scheduler::State;
 use antfarm_storage::{MemoryDisk, MemoryEngine, SnapshotFiles};
 use futures_util::{FutureExt as _, stream};
-use openraft::errors::{Fatal, RPCError, ReplicationClosed, StreamingError};
+use openraft::errors::{RPCError, ReplicationClosed, StreamingError};
 use openraft::network::RPCOption;
-use openraft::raft::{AppendEntriesRequest, AppendEntriesResponse, VoteRequest, VoteResponse};
+use openraft::raft::{AppendEntriesRequest, AppendResult, SnapshotResponse, VoteRequest, VoteResponse};
 use openraft::storage::{RaftSnapshotBuilder as _, RaftStateMachine as _};
-use openraft::{EntryPayload, OptionalSend, RaftNetworkFactory, RaftNetworkV2};
+use openraft::{EntryPayload, OptionalSend, Raft, RaftNetworkFactory, RaftNetworkV2};
+use tokio::sync::oneshot;
 
-use super::*;
 use crate::blocking::SlowDrop;
 use crate::feed::Feed;
 use crate::lineage::Lineage;
@@ -21,52 +24,45 @@ use crate::log_store::LogStore;
 use crate::member::RaftMember;
 use crate::membership::Removed;
 use crate::runtime::Hooks;
-use crate::snapshot::{self, SnapshotContent};
-use crate::types::{RaftEntry, log_id};
+use crate::snapshot::{self, RaftSnapshot, SnapshotContent};
+use crate::state_machine::StateMachine;
+use crate::types::{Membership, RaftEntry, Types, Vote, log_id};
 use crate::{ReplicaConfig, SystemRuntime};
 
-/// If this test fails, openraft has fixed the bug and `Installer` can be removed.
 #[tokio::test(start_paused = true)]
-async fn openraft_panics_if_two_snapshot_installations_overlap() {
+async fn a_second_snapshot_may_arrive_while_the_first_is_installed() {
     let (raft, files) = follower().await;
-    let install = async |snapshot| raft.install_full_snapshot(leader(), snapshot).await;
-    assert!(matches!(overlap(&raft, &files, install).await, Err(Fatal::Panicked)));
-}
-
-#[tokio::test(start_paused = true)]
-async fn a_second_snapshot_waits_until_the_first_is_installed_even_if_the_first_connection_broke() {
-    let (raft, files) = follower().await;
-    let installer = Installer::new(raft.clone(), Tasks::new(env()));
-    overlap(&raft, &files, async |snapshot| installer.install(leader(), snapshot).await).await.expect("it installs");
+    let (first, second) = (snapshot_at(50, &files).await, snapshot_at(80, &files).await);
+    let (release, released) = oneshot::channel::<()>();
+    raft.external_state_machine_request(|_| released.map(drop).boxed()).await.expect("it runs");
+    assert!(is_pending(raft.install_full_snapshot(leader(), first)).await);
+    for prev_log_id in [None, Some(log_id(1, 55)), Some(log_id(1, 60))] {
+        let heartbeat = AppendEntriesRequest { vote: leader(), prev_log_id, entries: Vec::new(), leader_commit: None };
+        assert!(is_pending(raft.append_entries(heartbeat)).await, "`Handler::append` need not respond early any more");
+    }
+    let mut second = std::pin::pin!(raft.install_full_snapshot(leader(), second));
+    assert!(is_pending(&mut second).await);
+    drop(release);
+    second.await.expect("it installs");
     let applied = raft.with_state_machine(|machine| machine.applied_state().boxed()).await.expect("it runs");
     assert_eq!(applied.expect("it is in memory").0, Some(log_id(1, 80)));
 }
 
-/// Delays the installation of a snapshot at index 50, sends two heartbeats and a snapshot at index 80, and returns the
-/// last result.
-async fn overlap<T>(
-    raft: &Raft<Types, StateMachine>,
-    files: &SnapshotFiles,
-    install: impl AsyncFn(RaftSnapshot) -> T,
-) -> T {
-    let (first, second) = (snapshot_at(50, files).await, snapshot_at(80, files).await);
-    let (release, released) = oneshot::channel::<()>();
-    raft.external_state_machine_request(|_| released.map(drop).boxed()).await.expect("it runs");
-    assert!(is_pending(install(first)).await);
-    for index in [55, 60] {
-        let prev_log_id = Some(log_id(1, index));
-        let heartbeat = AppendEntriesRequest { vote: leader(), prev_log_id, entries: Vec::new(), leader_commit: None };
-        assert!(is_pending(raft.append_entries(heartbeat)).await);
-    }
-    let mut second = std::pin::pin!(install(second));
-    assert!(is_pending(&mut second).await);
-    drop(release);
-    second.await
+#[tokio::test(start_paused = true)]
+async fn openraft_never_campaigns_by_itself() {
+    let (raft, _) = follower().await;
+    let alone = Membership::from(BTreeMap::from([(2, RaftMember::default())]));
+    let entries = vec![RaftEntry { log_id: log_id(2, 101), payload: EntryPayload::Membership(alone) }];
+    let append =
+        AppendEntriesRequest { vote: leader(), prev_log_id: Some(log_id(1, 100)), entries, leader_commit: None };
+    raft.append_entries(append).await.expect("it runs").expect("the entry follows its log");
+    tokio::time::sleep(Duration::from_hours(24)).await;
+    assert_eq!(raft.with_raft_state(|state| *state.vote_ref()).await.expect("it runs"), leader());
 }
 
 /// Whether `future` is still pending once every task is idle, which is when the paused clock advances.
 async fn is_pending(future: impl Future) -> bool {
-    tokio::time::timeout(std::time::Duration::from_millis(1), future).await.is_err()
+    tokio::time::timeout(Duration::from_millis(1), future).await.is_err()
 }
 
 fn leader() -> Vote {
@@ -101,7 +97,7 @@ async fn follower() -> (Raft<Types, StateMachine>, SnapshotFiles) {
     let raft = Hooks::of::<SystemRuntime>().scope(start).await;
     let (vote, entries) = (Vote::new_committed(1, 1), entries(100).collect());
     let append = AppendEntriesRequest { vote, prev_log_id: None, entries, leader_commit: None };
-    assert_eq!(raft.append_entries(append).await.expect("it runs"), AppendEntriesResponse::Success);
+    assert_eq!(raft.append_entries(append).await.expect("it runs"), Ok(Some(log_id(1, 100))));
     (raft, files)
 }
 
@@ -137,7 +133,7 @@ impl RaftNetworkV2<Types> for NoNetwork {
         &mut self,
         _: AppendEntriesRequest<Types>,
         _: RPCOption,
-    ) -> Result<AppendEntriesResponse<Types>, RPCError<Types>> {
+    ) -> Result<AppendResult<Types>, RPCError<Types>> {
         unreachable!("it never leads")
     }
 

@@ -8,6 +8,7 @@ pub(crate) mod s3;
 
 use std::fmt;
 use std::ops::Range;
+use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
@@ -19,6 +20,12 @@ pub use s3::credentials::is_credential_variable;
 
 /// The maximum length of an error's text. Foragers send it to the leader, and a server may have chosen it.
 const MAX_CAUSE_CHARS: usize = 300;
+
+/// The most bytes that one request may ask for. Larger objects are read in ranges.
+pub(crate) const MAX_READ_BYTES: usize = 128 << 20;
+
+/// The slowest transfer rate at which a write of any size stays within its time limit.
+const MIN_WRITE_BYTES_PER_SECOND: u64 = 1 << 20;
 
 /// A flat map from keys to objects. Keys are relative to the store's URL, without a leading or trailing `/`.
 ///
@@ -67,4 +74,9 @@ impl BackendError {
     pub fn new(cause: impl fmt::Display) -> Self {
         Self(cause.to_string().chars().take(MAX_CAUSE_CHARS).map(|c| if c.is_control() { ' ' } else { c }).collect())
     }
+}
+
+/// The time that a write gets in addition to its backend's time limit. Unlike a read, it is never split.
+fn write_allowance(bytes: &Bytes) -> Duration {
+    Duration::from_secs(bytes.len() as u64 / MIN_WRITE_BYTES_PER_SECOND)
 }

@@ -15,6 +15,9 @@ const RECEIPT: &str = ".json";
 /// The most that S3 accepts in one request.
 const MAX_BACKUP_BYTES: u64 = 5 << 30;
 
+/// A backup is read in parts of this size, so that the size and time limits of a request do not apply to all of it.
+const PART_BYTES: u64 = 32 << 20;
+
 const MAX_RECEIPT_BYTES: u64 = 64 << 20;
 
 /// Names a backup. A cluster's backups are ordered by `index`, whatever the clocks read.
@@ -111,21 +114,47 @@ impl Store {
 
     /// Writes a compressed backup.
     pub async fn put_backup(&self, id: BackupId, bytes: Bytes) -> Result<(), StoreError> {
-        if bytes.len() as u64 > MAX_BACKUP_BYTES {
-            return Err(self.error("write to", BackendError::new("the compressed backup exceeds 5 GiB")));
-        }
+        self.check_backup_size("write to", bytes.len())?;
         self.put(&id.key(), bytes).await
     }
 
     /// Reads a backup under any key, or a range of it.
     pub async fn read_backup(&self, key: &str, range: Option<Range<u64>>) -> Result<Option<Bytes>, StoreError> {
-        self.get(key, range, MAX_BACKUP_BYTES).await
+        let Range { start, end } = range.clone().unwrap_or(0..u64::MAX);
+        let (mut rest, mut all) = (range, Vec::new());
+        loop {
+            let Some(part) = self.get(key, rest, PART_BYTES).await? else { return Ok(None) };
+            let length = all.len() + part.len();
+            self.check_backup_size("read from", length)?;
+            let next = start.saturating_add(length as u64);
+            let is_last = (part.len() as u64) < PART_BYTES || next >= end;
+            if is_last && all.is_empty() {
+                return Ok(Some(part));
+            }
+            // Growing the buffer can copy gigabytes.
+            let append = move || {
+                all.extend_from_slice(&part);
+                all
+            };
+            all = self.env.blocking(append).await;
+            if is_last {
+                return Ok(Some(all.into()));
+            }
+            rest = Some(next..end);
+        }
+    }
+
+    fn check_backup_size(&self, action: &'static str, bytes: usize) -> Result<(), StoreError> {
+        if bytes as u64 > MAX_BACKUP_BYTES {
+            return Err(self.error(action, BackendError::new("the compressed backup exceeds 5 GiB")));
+        }
+        Ok(())
     }
 
     /// Marks a backup as verified.
     pub async fn put_backup_receipt(&self, id: BackupId, receipt: &BackupReceipt) -> Result<(), StoreError> {
         let json = serde_json::to_vec(receipt).map_err(|error| self.error("write to", BackendError::new(error)))?;
-        self.put(&id.key_with(RECEIPT), json.into()).await
+        self.put_at_most(&id.key_with(RECEIPT), json.into(), MAX_RECEIPT_BYTES).await
     }
 
     /// A backup's receipt, if it has a readable one.

@@ -20,7 +20,7 @@ impl Store {
     /// Replaces a cluster's heartbeat.
     pub async fn write_heartbeat(&self, namespace: Namespace, heartbeat: &Heartbeat) -> Result<(), StoreError> {
         let json = serde_json::to_vec(heartbeat).map_err(|error| self.error("write to", BackendError::new(error)))?;
-        self.put(&keys::heartbeat(namespace), json.into()).await
+        self.put_at_most(&keys::heartbeat(namespace), json.into(), MAX_HEARTBEAT_BYTES).await
     }
 
     /// A cluster's latest heartbeat, if it has a readable one.

@@ -9,8 +9,8 @@ use antfarm_model::{GraphNo, Namespace, ObjectKey, StoreMarker};
 use bytes::Bytes;
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 
-use crate::backend::DirectoryBackend;
 use crate::backend::s3::{S3Backend, process_variables};
+use crate::backend::{DirectoryBackend, MAX_READ_BYTES};
 use crate::config::Location;
 use crate::pool::Pool;
 use crate::transfer::Memory;
@@ -133,7 +133,7 @@ impl Store {
 
     /// Writes an attempt's final log.
     pub async fn put_log(&self, key: ObjectKey, bytes: Bytes) -> Result<(), StoreError> {
-        self.put(&keys::log(key), bytes).await
+        self.put_at_most(&keys::log(key), bytes, MAX_LOG_BYTES).await
     }
 
     /// Reads an attempt's final log.
@@ -142,7 +142,7 @@ impl Store {
     }
 
     pub(crate) async fn put_log_checkpoint(&self, key: ObjectKey, bytes: Bytes) -> Result<(), StoreError> {
-        self.put(&keys::log_checkpoint(key), bytes).await
+        self.put_at_most(&keys::log_checkpoint(key), bytes, MAX_LOG_BYTES).await
     }
 
     pub(crate) async fn log_checkpoint(&self, key: ObjectKey) -> Result<Option<Bytes>, StoreError> {
@@ -153,12 +153,21 @@ impl Store {
         self.backend.put(key, bytes).await.map_err(|cause| self.error("write to", cause))
     }
 
+    /// Refuses an object that its readers, which stop after `max_bytes`, would take for a damaged one.
+    pub(crate) async fn put_at_most(&self, key: &str, bytes: Bytes, max_bytes: u64) -> Result<(), StoreError> {
+        if bytes.len() as u64 > max_bytes {
+            return Err(self.error("write to", BackendError::new(format_args!("{key} exceeds {max_bytes} bytes"))));
+        }
+        self.put(key, bytes).await
+    }
+
     pub(crate) async fn get(
         &self,
         key: &str,
         range: Option<Range<u64>>,
         max_bytes: u64,
     ) -> Result<Option<Bytes>, StoreError> {
+        assert!(max_bytes <= MAX_READ_BYTES as u64, "a larger object must be read in ranges");
         self.backend.get(key, range, max_bytes).await.map_err(|cause| self.error("read from", cause))
     }
 

@@ -5,6 +5,7 @@ mod cache;
 mod config;
 mod outages;
 mod s3;
+mod sizes;
 mod transfers;
 
 use std::fs;

@@ -80,7 +80,9 @@ impl Batch {
             newest.previous = Some(head);
         }
         newest.entries.splice(..0, self.entries.iter().rev().cloned());
-        self.put(keys::page(self.id), newest.encode()).await?;
+        let key = keys::page(self.id);
+        self.written.push(key.clone());
+        self.archive.store.put_at_most(&key, newest.encode().into(), Page::MAX_BYTES).await?;
         Ok(Some(self.id))
     }
 

@@ -16,7 +16,7 @@ use object_store::local::LocalFileSystem;
 use tokio::sync::Semaphore;
 use tokio::time::timeout;
 
-use super::{Backend, BackendError, Children, adapter};
+use super::{Backend, BackendError, Children, adapter, write_allowance};
 use crate::keys;
 use crate::pool::Pool;
 
@@ -48,6 +48,7 @@ impl DirectoryBackend {
     /// Runs a request as a task of its own, which keeps its permit until the file system returns.
     fn request<T: Send + 'static>(
         &self,
+        limit: Duration,
         request: impl Future<Output = Result<T, BackendError>> + Send + 'static,
     ) -> BoxFuture<'_, Result<T, BackendError>> {
         let run = async {
@@ -58,9 +59,9 @@ impl DirectoryBackend {
             };
             self.env.within(task).await
         };
-        Box::pin(async {
-            let late = |_| BackendError::new(format_args!("no response within {} s", REQUEST_TIMEOUT.as_secs()));
-            timeout(REQUEST_TIMEOUT, run).await.map_err(late)?
+        Box::pin(async move {
+            let late = |_| BackendError::new(format_args!("no response within {} s", limit.as_secs()));
+            timeout(limit, run).await.map_err(late)?
         })
     }
 
@@ -98,7 +99,7 @@ impl DirectoryBackend {
 
 impl Backend for DirectoryBackend {
     fn put<'a>(&'a self, key: &'a str, bytes: Bytes) -> BoxFuture<'a, Result<(), BackendError>> {
-        self.request(self.clone().write(key.to_owned(), bytes))
+        self.request(REQUEST_TIMEOUT + write_allowance(&bytes), self.clone().write(key.to_owned(), bytes))
     }
 
     fn get<'a>(
@@ -108,7 +109,7 @@ impl Backend for DirectoryBackend {
         max_bytes: u64,
     ) -> BoxFuture<'a, Result<Option<Bytes>, BackendError>> {
         let (this, key) = (self.clone(), key.to_owned());
-        self.request(async move {
+        self.request(REQUEST_TIMEOUT, async move {
             let Some(files) = this.open().await? else { return Ok(None) };
             adapter::get(&files, &key, range, max_bytes, &Pool::default()).await
         })
@@ -116,7 +117,7 @@ impl Backend for DirectoryBackend {
 
     fn list<'a>(&'a self, prefix: &'a str) -> BoxFuture<'a, Result<Children, BackendError>> {
         let (this, prefix) = (self.clone(), prefix.to_owned());
-        self.request(async move {
+        self.request(REQUEST_TIMEOUT, async move {
             let Some(files) = this.open().await? else { return Ok(Children::default()) };
             adapter::list(&files, &prefix).await
         })
@@ -124,7 +125,7 @@ impl Backend for DirectoryBackend {
 
     fn delete<'a>(&'a self, keys: &'a [String]) -> BoxFuture<'a, Result<(), BackendError>> {
         let (this, keys) = (self.clone(), keys.to_vec());
-        self.request(async move {
+        self.request(REQUEST_TIMEOUT, async move {
             let Some(files) = this.open().await? else { return Ok(()) };
             adapter::delete(&files, &keys).await
         })
@@ -137,7 +138,7 @@ impl Backend for DirectoryBackend {
             Err(error) if matches!(error.kind(), ErrorKind::NotFound | ErrorKind::DirectoryNotEmpty) => Ok(()),
             result => result,
         };
-        self.request(async move { this.blocking(remove).await })
+        self.request(REQUEST_TIMEOUT, async move { this.blocking(remove).await })
     }
 }
 

@@ -17,7 +17,7 @@ use object_store::aws::{AmazonS3, AmazonS3Builder, AmazonS3ConfigKey};
 use tokio::sync::OnceCell;
 use tokio::time::timeout;
 
-use super::{Backend, BackendError, Children, adapter};
+use super::{Backend, BackendError, Children, adapter, write_allowance};
 use crate::config::{endpoint_host, is_name};
 use crate::pool::Pool;
 use crate::{StoreConfig, keys};
@@ -117,7 +117,8 @@ impl Settings {
 
 impl Backend for S3Backend {
     fn put<'a>(&'a self, key: &'a str, bytes: Bytes) -> BoxFuture<'a, Result<(), BackendError>> {
-        bounded(async move { adapter::put(self.bucket().await?, &self.key(key), bytes).await })
+        let limit = REQUEST_TIMEOUT + write_allowance(&bytes);
+        bounded(limit, async move { adapter::put(self.bucket().await?, &self.key(key), bytes).await })
     }
 
     fn get<'a>(
@@ -126,24 +127,27 @@ impl Backend for S3Backend {
         range: Option<Range<u64>>,
         max_bytes: u64,
     ) -> BoxFuture<'a, Result<Option<Bytes>, BackendError>> {
-        bounded(async move { adapter::get(self.bucket().await?, &self.key(key), range, max_bytes, &self.pool).await })
+        bounded(REQUEST_TIMEOUT, async move {
+            adapter::get(self.bucket().await?, &self.key(key), range, max_bytes, &self.pool).await
+        })
     }
 
     fn list<'a>(&'a self, prefix: &'a str) -> BoxFuture<'a, Result<Children, BackendError>> {
-        bounded(async move { adapter::list(self.bucket().await?, &self.key(prefix)).await })
+        bounded(REQUEST_TIMEOUT, async move { adapter::list(self.bucket().await?, &self.key(prefix)).await })
     }
 
     fn delete<'a>(&'a self, keys: &'a [String]) -> BoxFuture<'a, Result<(), BackendError>> {
         let keys: Vec<_> = keys.iter().map(|key| self.key(key)).collect();
-        bounded(async move { adapter::delete(self.bucket().await?, &keys).await })
+        bounded(REQUEST_TIMEOUT, async move { adapter::delete(self.bucket().await?, &keys).await })
     }
 }
 
 fn bounded<'a, T>(
+    limit: Duration,
     request: impl Future<Output = Result<T, BackendError>> + Send + 'a,
 ) -> BoxFuture<'a, Result<T, BackendError>> {
-    Box::pin(async {
-        let late = |_| BackendError::new(format_args!("the request took longer than {} s", REQUEST_TIMEOUT.as_secs()));
-        timeout(REQUEST_TIMEOUT, request).await.map_err(late)?
+    Box::pin(async move {
+        let late = |_| BackendError::new(format_args!("the request took longer than {} s", limit.as_secs()));
+        timeout(limit, request).await.map_err(late)?
     })
 }

@@ -1,5 +1,6 @@
 //! Tests the S3 client against a scripted server on loopback, always with explicit credentials.
 
+use std::convert::Infallible;
 use std::fmt::Write as _;
 
 use antfarm_env::{Listener, Net, Stream, TcpNetwork};
@@ -10,6 +11,7 @@ use crate::backend::s3::{S3Backend, Variables};
 use crate::{StoreConfig, keys};
 
 const OK: &str = "200 OK";
+const HEADERS: &str = "etag: \"1\"\r\nlast-modified: Thu, 01 Jan 2026 00:00:00 GMT\r\n";
 
 struct Server {
     listener: Box<dyn Listener>,
@@ -50,11 +52,46 @@ impl Server {
 
     async fn serve(&mut self, status: &str, body: &str) -> String {
         let head = self.receive().await;
-        let mut response =
-            format!("HTTP/1.1 {status}\r\netag: \"1\"\r\nlast-modified: Thu, 01 Jan 2026 00:00:00 GMT\r\n");
+        let mut response = format!("HTTP/1.1 {status}\r\n{HEADERS}");
         write!(response, "content-length: {}\r\n\r\n{body}", body.len()).expect("a string");
         self.connection.as_mut().expect("it is open").write_all(response.as_bytes()).await.expect("the client reads");
         head
+    }
+
+    /// Answers every GET and HEAD with this object, each on a connection of its own.
+    async fn serve_object(&mut self, object: &[u8]) -> Infallible {
+        loop {
+            let (head, size) = (self.receive().await, object.len());
+            let range = head.lines().find_map(|line| line.strip_prefix("range: bytes=")?.split_once('-'));
+            let offset = |text: &str| text.parse::<usize>().expect("an offset");
+            let (status, body) = match range.map(|(first, last)| (offset(first), offset(last).min(size - 1))) {
+                None => (OK.to_owned(), object),
+                Some((first, _)) if first >= size => ("416 Range Not Satisfiable".to_owned(), &object[..0]),
+                Some((first, last)) => {
+                    (format!("206 Partial\r\ncontent-range: bytes {first}-{last}/{size}"), &object[first..=last])
+                }
+            };
+            let response =
+                format!("HTTP/1.1 {status}\r\n{HEADERS}connection: close\r\ncontent-length: {}\r\n\r\n", body.len());
+            let mut connection = self.connection.take().expect("it is open");
+            connection.write_all(response.as_bytes()).await.expect("the client reads");
+            if head.starts_with("GET") {
+                let _ = connection.write_all(body).await; // the client abandons an object that is too large
+            }
+        }
+    }
+}
+
+#[tokio::test]
+async fn a_backup_is_read_whole_if_it_exceeds_the_largest_response_or_ends_with_a_full_part() {
+    for size in [crate::backend::MAX_READ_BYTES + 1, 32 << 20] {
+        let ((mut server, store), backup) = (Server::start().await, sizes::object(size));
+        tokio::select! {
+            read = store.read_backup("1.backup.gz", None) => {
+                assert!(read.expect("it is readable").is_some_and(|read| read == backup), "{size} bytes");
+            }
+            never = server.serve_object(&backup) => match never {},
+        }
     }
 }
 

@@ -18,7 +18,7 @@ use object_store::client::{
 use tokio::sync::OnceCell;
 
 use super::connection::{self, Connection};
-use crate::listing::MAX_LISTING_BYTES;
+use crate::backend::MAX_READ_BYTES;
 use crate::{BackendError, lock};
 
 /// The maximum number of connections that are kept for later requests.
@@ -66,7 +66,7 @@ impl HttpService for Client {
         let invalid = || HttpError::new(HttpErrorKind::InvalidRequest, BackendError::new("the URL is not valid"));
         let server = take_server(&mut request).ok_or_else(invalid)?;
         let response = self.0.send(&server, request).await.map_err(|error| failure(&server, &*error))?;
-        let limit = if response.status().is_success() { MAX_LISTING_BYTES } else { MAX_ERROR_BODY_BYTES };
+        let limit = if response.status().is_success() { MAX_READ_BYTES } else { MAX_ERROR_BODY_BYTES };
         let limited = |body| Limited::new(body, limit).map_err(move |error| failure(&server, &*error));
         Ok(response.map(limited).map(HttpResponseBody::new))
     }

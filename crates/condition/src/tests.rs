@@ -4,6 +4,7 @@ mod evaluation;
 mod fuzz;
 mod generated;
 mod limits;
+mod numbers;
 mod syntax;
 
 use crate::{Condition, EvaluationError, MAX_COST};

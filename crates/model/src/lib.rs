@@ -29,6 +29,8 @@ pub mod pointer;
 mod policies;
 mod program;
 mod protocol_level;
+#[doc(hidden)]
+pub mod released_float;
 mod render;
 mod resources;
 mod rfc3339;

@@ -5,13 +5,17 @@ mod index;
 use std::borrow::Cow;
 use std::fmt;
 
-use serde::de::{DeserializeSeed, Deserializer, IgnoredAny, MapAccess, SeqAccess, Visitor};
+use serde::de::{DeserializeSeed, Deserializer, Error, IgnoredAny, MapAccess, SeqAccess, Visitor};
 use serde_json::value::RawValue;
 
+use crate::released_float;
 pub use index::PointerIndex;
 
 /// The maximum number of steps (slash-separated segments) in a pointer.
 pub const MAX_STEPS: usize = 64;
+
+/// No version of Antfarm finds a number out of range if its magnitude is below this.
+const SAFE_MAGNITUDE: f64 = 1e308;
 
 /// Why a text is not a valid pointer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
@@ -46,10 +50,12 @@ pub fn find<'a>(json: &'a str, pointer: &str) -> Option<&'a str> {
         return Some(json.trim_ascii());
     }
     check(pointer).ok()?;
-    let mut reader = serde_json::Deserializer::from_str(json);
-    let found = Rest(pointer).deserialize(&mut reader).ok()?;
-    reader.end().ok()?;
-    found.map(RawValue::get)
+    let follow = |numbers| {
+        let mut reader = serde_json::Deserializer::from_str(json);
+        let found = Rest(pointer, numbers).deserialize(&mut reader).ok()?;
+        reader.end().ok().map(|()| found)
+    };
+    follow(Numbers::Parsed).or_else(|| follow(Numbers::Released))?.map(RawValue::get)
 }
 
 /// The number of items, if `json` is a list. Scans the whole text.
@@ -74,17 +80,43 @@ fn unescape(step: &str) -> Cow<'_, str> {
     if step.contains('~') { Cow::Owned(step.replace("~1", "/").replace("~0", "~")) } else { Cow::Borrowed(step) }
 }
 
+/// Whether a JSON value is a number that is out of range. A step into one fails the lookup even if a duplicate key
+/// shadows it. That affects the replicated state, so the range must never change.
+fn is_out_of_range(json: &str) -> bool {
+    json.parse::<f64>().is_ok_and(|number| number.abs() >= SAFE_MAGNITUDE) && released_float::parse(json).is_none()
+}
+
+/// How a lookup treats a step into a number.
+#[derive(Clone, Copy)]
+enum Numbers {
+    /// It gives up if the number may be out of range.
+    Parsed,
+    /// It asks [`is_out_of_range`]. That needs the value's text, which costs another scan per step.
+    Released,
+}
+
 /// The part of a pointer that is still to be followed. Deserializes to the value that this part selects.
 #[derive(Clone, Copy)]
-struct Rest<'p>(&'p str);
+struct Rest<'p>(&'p str, Numbers);
 
 impl<'de> DeserializeSeed<'de> for Rest<'_> {
     type Value = Option<&'de RawValue>;
 
     fn deserialize<D: Deserializer<'de>>(self, deserializer: D) -> Result<Self::Value, D::Error> {
-        match split_first(self.0) {
-            Some((wanted, rest)) => deserializer.deserialize_any(Step { wanted, rest: Self(rest) }),
-            None => serde::Deserialize::deserialize(deserializer).map(Some),
+        let Some((wanted, rest)) = split_first(self.0) else {
+            return serde::Deserialize::deserialize(deserializer).map(Some);
+        };
+        let step = Step { wanted, rest: Self(rest, self.1) };
+        let value: &RawValue = match self.1 {
+            Numbers::Parsed => return deserializer.deserialize_any(step),
+            Numbers::Released => serde::Deserialize::deserialize(deserializer)?,
+        };
+        if value.get().starts_with(['{', '[', '"']) {
+            value.deserialize_any(step).map_err(D::Error::custom)
+        } else if is_out_of_range(value.get()) {
+            Err(D::Error::custom("the number is out of range"))
+        } else {
+            Ok(None)
         }
     }
 }
@@ -144,8 +176,8 @@ impl<'de> Visitor<'de> for Step<'_> {
         Ok(None)
     }
 
-    fn visit_f64<E>(self, _: f64) -> Result<Self::Value, E> {
-        Ok(None)
+    fn visit_f64<E: Error>(self, number: f64) -> Result<Self::Value, E> {
+        if number.abs() < SAFE_MAGNITUDE { Ok(None) } else { Err(E::custom("the number may be out of range")) }
     }
 
     fn visit_str<E>(self, _: &str) -> Result<Self::Value, E> {
@@ -230,6 +262,21 @@ mod tests {
     fn a_pointer_selects_the_last_of_duplicate_keys() {
         assert_eq!(find(r#"{"a": {"b": 1}, "a": 2}"#, "/a"), Some("2"));
         assert_eq!(find(r#"{"a": {"b": 1}, "a": 2}"#, "/a/b"), None);
+    }
+
+    #[test]
+    fn a_shadowed_number_is_out_of_range_exactly_if_it_was_in_released_versions() {
+        for (number, found) in [
+            ("1.7976931348623157e308", Some("1")),
+            ("1.79769313486231581e308", Some("1")),
+            ("1.7976931348623158e308", None),
+            ("-1.7976931348623158e308", None),
+            ("1e999", None),
+        ] {
+            let json = format!(r#"[{{"a": {number}, "a": [1]{:200}}}]"#, "");
+            assert_eq!(find(&json, "/0/a/0"), found, "{number}");
+            assert_eq!(PointerIndex::new(&json).is_some(), found.is_some(), "{number}");
+        }
     }
 
     #[test]

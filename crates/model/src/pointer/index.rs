@@ -5,7 +5,7 @@ use std::ops::Range;
 
 use serde::de::IgnoredAny;
 
-use super::{MAX_STEPS, check, find, split_first};
+use super::{MAX_STEPS, check, find, is_out_of_range, split_first};
 
 /// The positions of the members of every large array and object in a JSON text.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -189,7 +189,7 @@ impl Scanner<'_> {
             let ends = |byte: &u8| matches!(byte, b',' | b']' | b'}') || byte.is_ascii_whitespace();
             len = bytes.iter().position(ends).unwrap_or(bytes.len());
             let may_overflow = len >= "9e308".len() && !bytes[0].is_ascii_alphabetic();
-            self.undecodable |= may_overflow && serde_json::from_str::<f64>(&rest[..len]).is_err();
+            self.undecodable |= may_overflow && is_out_of_range(&rest[..len]);
         }
         self.at += len;
     }
@@ -211,8 +211,18 @@ mod tests {
 
     use super::*;
 
-    const SCALARS: [&str; 8] =
-        ["0", "-1.5e3", "1e999", "false", r#""é]\"\\""#, r#""\ud800""#, r#""\ud83d\ude00""#, "null"];
+    const SCALARS: [&str; 10] = [
+        "0",
+        "1.79769313486231581e308",
+        "1.7976931348623158e308",
+        "-1.5e3",
+        "1e999",
+        "false",
+        r#""é]\"\\""#,
+        r#""\ud800""#,
+        r#""\ud83d\ude00""#,
+        "null",
+    ];
     const KEYS: [&str; 9] = ["a", "a", r"\u0061", "0", "1", "", "/", "~", r"\udc00"];
     const STEPS: [&str; 8] = ["/a", "/0", "/1", "/", "/~1", "/~0", "/01", ""];
 

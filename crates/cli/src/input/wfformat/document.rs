@@ -2,8 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use serde::Deserialize;
-use serde::de::IgnoredAny;
+use antfarm_model::released_float;
+use serde::de::{Error, IgnoredAny};
+use serde::{Deserialize, Deserializer};
+use serde_json::value::RawValue;
 
 use super::Task;
 
@@ -45,8 +47,15 @@ struct Execution {
 #[derive(Deserialize)]
 struct ExecutedTask {
     id: String,
-    #[serde(rename = "runtimeInSeconds")]
+    #[serde(rename = "runtimeInSeconds", default, deserialize_with = "runtime")]
     runtime_s: Option<f64>,
+}
+
+/// The last digit can decide how a runtime is rounded, and a resubmitted workflow must keep its digest.
+fn runtime<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<f64>, D::Error> {
+    let invalid = || D::Error::custom("runtimeInSeconds must be a number");
+    let json = Option::<&RawValue>::deserialize(deserializer)?;
+    json.map(|json| released_float::parse(json.get()).ok_or_else(invalid)).transpose()
 }
 
 /// Detects a workflow by the fields that only this format has.

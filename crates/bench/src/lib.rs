@@ -28,9 +28,9 @@ mod usage;
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
 
-use antfarm_cli_support::Global;
 use antfarm_cli_support::console::Console;
 use antfarm_cli_support::exit::{Exit, Stop};
+use antfarm_cli_support::{Global, profile};
 use clap::{Args, Subcommand};
 
 use self::core::Core;
@@ -79,6 +79,7 @@ impl Bench {
             ));
         }
         self.binary.as_deref().map(check_binary).transpose()?;
+        profile::warn(console);
         let target = &Target { global: global.clone(), binary: self.binary.clone() };
         match &self.command {
             Command::Apply(apply) => apply.run(console),

@@ -10,6 +10,8 @@ mod global;
 pub mod interrupts;
 pub mod local_cluster;
 pub mod logging;
+#[doc(hidden)]
+pub mod profile;
 pub mod runtime;
 pub mod table;
 mod tool;

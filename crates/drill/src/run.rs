@@ -7,7 +7,7 @@ use antfarm_cli_support::console::Console;
 use antfarm_cli_support::exit::{Exit, Stop};
 use antfarm_cli_support::interrupts::Interrupts;
 use antfarm_cli_support::local_cluster::layout::Engine;
-use antfarm_cli_support::{Global, connection, runtime};
+use antfarm_cli_support::{Global, connection, profile, runtime};
 use antfarm_client::Client;
 use antfarm_env::{Env, SystemEnvironment};
 use antfarm_model::Span;
@@ -167,6 +167,7 @@ impl RunArgs {
     fn publish(&self, report: &Report, console: &Console) -> anyhow::Result<Exit> {
         console.end_progress();
         console.result(report, || report.text())?;
+        profile::warn(console);
         if let Some(path) = &self.report {
             std::fs::write(path, report.page().to_string())
                 .with_context(|| format!("cannot write {}", path.display()))?;

@@ -3,6 +3,7 @@
 use std::path::Path;
 use std::sync::Arc;
 
+use antfarm_cli_support::profile;
 use antfarm_env::{Env, Net, SystemEnvironment, TcpNetwork};
 use antfarm_model::FeatureLevel;
 use antfarm_queen::{ProcessFault, QueenConfig, QueenHandle, QueenOptions};
@@ -119,6 +120,9 @@ async fn serve(run: &Run, config: QueenConfig, options: QueenOptions, mut orphan
     );
     let queen = started.await.context("cannot start the queen")?;
     tracing::info!(http = queen.http_address(), "queen started");
+    if let Some(warning) = profile::warning() {
+        tracing::warn!("{warning}");
+    }
     notify::ready();
     let mut restart = false;
     tokio::select! {

@@ -4,6 +4,7 @@ use std::path::PathBuf;
 use std::pin::pin;
 use std::sync::Arc;
 
+use antfarm_cli_support::profile;
 use antfarm_env::{Env, Net, SystemEnvironment, TcpNetwork};
 use antfarm_forager::{ForagerConfig, ForagerHandle, ForagerOptions, Host, KeeperCommand};
 use antfarm_storage::{Disk, SystemDisk};
@@ -71,6 +72,9 @@ async fn serve(
         .context("cannot start the forager")?;
     let reloads = Reloads::listen(args, running);
     tracing::info!("forager started");
+    if let Some(warning) = profile::warning() {
+        tracing::warn!("{warning}");
+    }
     notify::ready();
     let status = forager.watch();
     let next_program = tokio::select! {

@@ -7,17 +7,20 @@
 
 mod banner;
 mod exec;
+mod failover;
 mod leader;
 mod outputs;
 mod resources;
 mod scheduling;
 mod stalled;
+mod starts;
 
 use std::path::{Path, PathBuf};
 
 use antfarm_cli_support::cluster_dir::ClusterDir;
 use antfarm_cli_support::local_cluster::layout::{Engine, Layout};
 use antfarm_cli_support::local_cluster::supervise::{Group, Pids, Supervision};
+use antfarm_cli_support::profile;
 use antfarm_env::{Env, SystemEnvironment};
 use antfarm_forager::{Capacity, INSTALL_LABEL};
 use antfarm_model::{DEFAULT_BUNDLE_BYTES, Name, Resources};
@@ -39,6 +42,7 @@ use crate::input::tools_file::{self, Tool};
 use crate::interrupts::Interrupts;
 
 use banner::Cluster;
+use failover::Failover;
 use outputs::Outputs;
 use scheduling::{SchedulingArgs, check_requires};
 
@@ -101,6 +105,9 @@ pub(crate) struct Dev {
     /// Submit these graphs, wait for them, print a summary and stop
     #[arg(long, value_name = "FILE", num_args = 1..)]
     exec: Vec<PathBuf>,
+    /// With --exec, kill the leader when half of the tasks have ended, and check that no task starts twice
+    #[arg(long, requires = "exec")]
+    kill_leader: bool,
     /// With --exec, save the outputs of each node in DIR/GRAPH/NODE
     #[arg(long, value_name = "DIR", requires = "exec")]
     download: Option<PathBuf>,
@@ -119,6 +126,11 @@ impl Dev {
         }
         if self.exec.is_empty() && self.run.is_set() {
             return Err(Stop::usage("--param and --unique require --exec"));
+        }
+        if self.kill_leader && (self.queens < 3 || self.foragers == 0) {
+            return Err(Stop::usage(
+                "--kill-leader needs a forager, and at least 3 queens so that a majority survives",
+            ));
         }
         let conversion = self.conversion.conversion(None)?;
         let read =
@@ -147,6 +159,7 @@ impl Dev {
             ..Layout::default()
         };
         layout.check()?;
+        profile::warn(console);
         daemon::block_on(self.run_cluster(&layout, &tools, (submissions, backup), global, console))
     }
 
@@ -195,20 +208,30 @@ impl Dev {
             Box::pin(backup.restore_local(&queen_specs[0].config, console)).await?;
         }
         let queens = Group::start(queen_specs.clone(), !self.no_restart, &supervision)?;
-        let foragers = Group::start(forager_specs.clone(), !self.no_restart, &supervision)?;
+        let failover = self.kill_leader.then(|| Failover::new(&forager_specs, &supervision));
+        let variables = if self.kill_leader { starts::VARIABLES } else { &[] };
+        let foragers = Group::start_with_env(forager_specs.clone(), !self.no_restart, variables, &supervision)?;
         let cluster = Cluster { layout, queens: &queen_specs, foragers: &forager_specs, pids: &supervision.pids };
-        cluster.announce(console, self.exec.is_empty())?;
-        console.info("Ctrl-C stops the cluster");
+        if self.kill_leader {
+            cluster.announce_briefly(console);
+        } else {
+            cluster.announce(console, self.exec.is_empty())?;
+            console.info("Ctrl-C stops the cluster");
+        }
         let client = layout.client(global)?;
-        let leaders = tokio::spawn(leader::announce(client.clone(), supervision.clone()));
+        let leaders = (!self.kill_leader).then(|| tokio::spawn(leader::announce(client.clone(), supervision.clone())));
         let work = async {
             exec::apply_tools(&client, tools, &queen_specs, console).await?;
+            if !tools.is_empty() && !self.kill_leader {
+                let names: Vec<&str> = tools.iter().map(|tool| tool.manifest.name.as_str()).collect();
+                console.info(&format!("tools: {}", names.join(", ")));
+            }
             if submissions.is_empty() {
                 console.hint("ready; in another terminal: antfarm submit --wait FILE");
                 std::future::pending().await
             } else {
                 let outputs = Outputs { dir: self.download.as_deref(), interrupts: &interrupts };
-                exec::run(&client, submissions, &outputs, console).await
+                Box::pin(exec::run(&client, submissions, &outputs, failover.as_ref(), console)).await
             }
         };
         let exit = tokio::select! {
@@ -219,7 +242,9 @@ impl Dev {
                 Ok(if self.exec.is_empty() { Exit::Done } else { Exit::Failed })
             }
         };
-        leaders.abort();
+        if let Some(leaders) = leaders {
+            leaders.abort();
+        }
         foragers.stop().await;
         queens.stop().await;
         exit

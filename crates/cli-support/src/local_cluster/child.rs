@@ -26,6 +26,10 @@ const EOF_GRACE: Duration = Duration::from_secs(4);
 const LAST_LINES: usize = 8;
 const LAST_BYTES: u64 = 4 << 10;
 
+/// Additional environment variables of a child.
+#[doc(hidden)]
+pub type Variables = &'static [(&'static str, &'static str)];
+
 /// The name, configuration and log file of a queen or forager to start as a child process.
 #[derive(Debug, Clone)]
 pub struct Spec {
@@ -54,17 +58,21 @@ pub struct Running {
 impl Spec {
     /// Starts the child under the name `antfarm`, in its own process group, so that Ctrl-C reaches only the parent.
     pub fn start(&self) -> anyhow::Result<Running> {
-        self.start_with(self.open_log()?, None)
+        self.start_with_env(&[])
+    }
+
+    pub(super) fn start_with_env(&self, variables: Variables) -> anyhow::Result<Running> {
+        self.start_with(self.open_log()?, None, variables)
     }
 
     /// Like [`Spec::start_logging`], but the log goes into a pipe.
     pub fn start_piped(&self, filter: &str) -> anyhow::Result<Running> {
-        self.start_with(Stdio::piped(), Some(filter))
+        self.start_with(Stdio::piped(), Some(filter), &[])
     }
 
     /// Like [`Spec::start`], but sets `RUST_LOG` to `filter` and makes the child log `CLOCK_MONOTONIC` timestamps.
     pub fn start_logging(&self, filter: &str) -> anyhow::Result<Running> {
-        self.start_with(self.open_log()?, Some(filter))
+        self.start_with(self.open_log()?, Some(filter), &[])
     }
 
     fn open_log(&self) -> anyhow::Result<Stdio> {
@@ -72,7 +80,7 @@ impl Spec {
         Ok(log.with_context(|| format!("cannot open the log {}", self.log.display()))?.into())
     }
 
-    fn start_with(&self, log: Stdio, filter: Option<&str>) -> anyhow::Result<Running> {
+    fn start_with(&self, log: Stdio, filter: Option<&str>, variables: Variables) -> anyhow::Result<Running> {
         let program = self
             .binary
             .clone()
@@ -81,7 +89,7 @@ impl Spec {
         let mut command = Command::new(program);
         command.arg0("antfarm").args([self.role, "run", "--config"]).arg(&self.config).arg("--exit-with-parent");
         command.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(log).process_group(0).kill_on_drop(true);
-        command.env_remove("ANTFARM_TOKEN").env_remove("NOTIFY_SOCKET");
+        command.env_remove("ANTFARM_TOKEN").env_remove("NOTIFY_SOCKET").envs(variables.iter().copied());
         if let Some(filter) = filter {
             command.env("RUST_LOG", filter).env(logging::LOG_MONOTONIC, "1").env_remove(logging::LOG_FORMAT);
         }

@@ -9,7 +9,7 @@ use std::time::Duration;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 
-use super::child::{Running, Spec, describe_exit, was_terminated};
+use super::child::{Running, Spec, Variables, describe_exit, was_terminated};
 #[expect(deprecated, reason = "these names were released")]
 pub use crate::compat::Surroundings;
 use crate::console::Console;
@@ -31,13 +31,29 @@ pub struct Group {
 impl Group {
     /// Starts all children. With `restart`, a child that dies is restarted.
     pub fn start(specs: Vec<Spec>, restart: bool, supervision: &Supervision) -> anyhow::Result<Self> {
+        Self::start_with_env(specs, restart, &[], supervision)
+    }
+
+    /// Like [`Group::start`], with more variables in each child's environment.
+    #[doc(hidden)]
+    pub fn start_with_env(
+        specs: Vec<Spec>,
+        restart: bool,
+        variables: Variables,
+        supervision: &Supervision,
+    ) -> anyhow::Result<Self> {
         let stopping = watch::Sender::new(false);
         let mut tasks = Vec::new();
         for spec in specs {
-            let running = spec.start()?;
+            let running = spec.start_with_env(variables)?;
             supervision.pids.set(&spec.name, Some(running.pid()));
-            let supervisor =
-                Supervisor { spec, restart, supervision: supervision.clone(), stopping: stopping.subscribe() };
+            let supervisor = Supervisor {
+                spec,
+                restart,
+                variables,
+                supervision: supervision.clone(),
+                stopping: stopping.subscribe(),
+            };
             tasks.push(tokio::spawn(supervisor.supervise(running)));
         }
         Ok(Self { stopping, tasks })
@@ -69,6 +85,7 @@ pub struct Supervision {
 struct Supervisor {
     spec: Spec,
     restart: bool,
+    variables: Variables,
     supervision: Supervision,
     stopping: watch::Receiver<bool>,
 }
@@ -127,7 +144,7 @@ impl Supervisor {
                 _ = self.stopping.wait_for(|stopping| *stopping) => return None,
             }
             let name = &self.spec.name;
-            match self.spec.start() {
+            match self.spec.start_with_env(self.variables) {
                 Ok(running) => {
                     self.supervision.pids.set(name, Some(running.pid()));
                     if !self.supervision.quiet {

@@ -3,7 +3,7 @@
 use std::io::{self, IsTerminal, Write};
 use std::os::unix::process::CommandExt;
 
-use antfarm_cli_support::logging::{LOG, LOG_FORMAT, LOG_MONOTONIC};
+use antfarm_cli_support::logging::{LOG, LOG_FORMAT, LOG_MONOTONIC, LOG_STARTS, STARTS_TARGET};
 use antfarm_env::SystemClocks;
 use anyhow::Context;
 use clap::{Args, ValueEnum};
@@ -41,7 +41,10 @@ impl LogArgs {
     /// Initializes logging and runs `daemon`. With the JSON format, a fatal error or panic is also logged as a JSON
     /// record.
     pub(crate) fn run(&self, daemon: impl FnOnce() -> anyhow::Result<Exit>) -> anyhow::Result<Exit> {
-        let filter = EnvFilter::try_from_default_env().unwrap_or_else(|_| EnvFilter::new(LOG));
+        let mut filter = EnvFilter::try_from_default_env().unwrap_or_else(|_| EnvFilter::new(LOG));
+        if std::env::var_os(LOG_STARTS).is_some() {
+            filter = filter.add_directive(format!("{STARTS_TARGET}=trace").parse()?);
+        }
         let timer = Timer { is_monotonic: std::env::var_os(LOG_MONOTONIC).is_some() };
         // Ignore failed log writes, as on a full disk. Reporting the failure would write to standard error again, and
         // that would panic.

@@ -9,7 +9,7 @@ use crate::console::Console;
 use crate::table::Table;
 use antfarm_cli_support::local_cluster::supervise::Pids;
 
-use crate::output::words::or_dash;
+use crate::output::words::{count, or_dash};
 
 /// The processes and layout of a development cluster.
 pub(super) struct Cluster<'a> {
@@ -29,6 +29,12 @@ impl Cluster<'_> {
         }
         console.info(text.trim_end());
         Ok(())
+    }
+
+    /// Prints one line to standard error in place of the overview.
+    pub(super) fn announce_briefly(&self, console: &Console) {
+        let (queens, foragers) = (self.layout.queens, count(self.layout.foragers.into(), "forager"));
+        console.info(&format!("started {queens} queens and {foragers}; the dashboard is at {}", self.dashboard()));
     }
 
     fn dashboard(&self) -> String {

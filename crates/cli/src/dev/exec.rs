@@ -5,9 +5,10 @@ use std::time::{Duration, Instant};
 
 use antfarm_cli_support::local_cluster::child::Spec;
 use antfarm_client::views::GraphView;
-use antfarm_client::{Client, Page};
+use antfarm_client::{Client, Page, Submitted};
 use serde_json::{Value, json};
 
+use super::failover::Failover;
 use super::outputs::Outputs;
 use super::stalled;
 use crate::console::Console;
@@ -60,10 +61,6 @@ pub(super) async fn apply_tools(
     for tool in tools {
         client.define_tool(&tool.definition()).await?;
     }
-    if !tools.is_empty() {
-        let names: Vec<&str> = tools.iter().map(|tool| tool.manifest.name.as_str()).collect();
-        console.info(&format!("tools: {}", names.join(", ")));
-    }
     Ok(())
 }
 
@@ -82,8 +79,12 @@ pub(super) async fn run(
     client: &Client,
     submissions: Vec<Submission>,
     outputs: &Outputs<'_>,
+    failover: Option<&Failover>,
     console: &Console,
 ) -> anyhow::Result<Exit> {
+    if let Some(failover) = failover {
+        failover.wait_for_cluster(client).await?;
+    }
     let mut submitted = Vec::new();
     for submission in &submissions {
         let answer = submission.send(client).await?;
@@ -92,6 +93,37 @@ pub(super) async fn run(
         console.info(&submission.confirmation(&answer));
         submitted.push(answer);
     }
+    let kill = async {
+        match failover {
+            Some(failover) => Box::pin(failover.kill_midway(client, &submitted)).await,
+            None => Ok(None),
+        }
+    };
+    let summaries = Box::pin(summarize(client, &submissions, submitted.clone(), outputs, console));
+    let (kill, (graphs, summaries)) = tokio::try_join!(kill, summaries)?;
+    let verdict = failover.map(|failover| failover.verdict(kill)).transpose()?;
+    let mut document = json!({"graphs": summaries});
+    if let Some(verdict) = &verdict {
+        document["failover"] = json!(verdict);
+    }
+    console.result(&document, || verdict.as_ref().map(ToString::to_string).unwrap_or_default())?;
+    let exit = outcome::worst(&graphs);
+    if exit != Exit::Done {
+        console.hint(DEBUGGING_HINT);
+    } else if verdict.is_some_and(|verdict| !verdict.passed) {
+        return Ok(Exit::Failed);
+    }
+    Ok(exit)
+}
+
+/// Waits for each graph and prints its summary. Returns the finished graphs, and their summaries as JSON.
+async fn summarize(
+    client: &Client,
+    submissions: &[Submission],
+    submitted: Vec<Submitted>,
+    outputs: &Outputs<'_>,
+    console: &Console,
+) -> anyhow::Result<(Vec<GraphView>, Vec<Value>)> {
     let mut graphs = Vec::new();
     let mut summaries = Vec::new();
     for (submission, submitted) in submissions.iter().zip(submitted) {
@@ -115,14 +147,7 @@ pub(super) async fn run(
         summaries.push(document);
         graphs.push(summary.finished.graph);
     }
-    if console.json() {
-        console.result(&json!({"graphs": summaries}), String::new)?;
-    }
-    let exit = outcome::worst(&graphs);
-    if exit != Exit::Done {
-        console.hint(DEBUGGING_HINT);
-    }
-    Ok(exit)
+    Ok((graphs, summaries))
 }
 
 /// The outcome of a graph.

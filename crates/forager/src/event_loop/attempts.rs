@@ -10,6 +10,7 @@ mod pipeline;
 mod prefetch;
 mod prefetch_offer;
 mod recorder;
+mod start_log;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -250,7 +251,7 @@ impl Attempts {
             let tool = self.tools.find(&assign.work.tool).expect("checked when the attempt was admitted").clone();
             let may_overlap = assign.work.effects.may_overlap();
             tracing::debug!(%attempt, epoch = assign.epoch.0, may_overlap, "attempt started");
-            self.count_call(attempt);
+            self.count_call(&assign);
             let (grace, key) = (self.lease.grace_of(&attempt), self.announced.take_key(&attempt));
             let allocation = self.allocations.find(&attempt).cloned().map(Box::new);
             let job = Job {
@@ -271,7 +272,9 @@ impl Attempts {
         has_requeued
     }
 
-    fn count_call(&mut self, AttemptRef { graph, node, index, .. }: AttemptRef) {
+    fn count_call(&mut self, assign: &Assign) {
+        let AttemptRef { graph, node, index, .. } = assign.attempt;
+        start_log::started(assign);
         tracing::trace!(target: "antfarm_timing", "called {graph} {node} {index}");
         self.calls.note(graph, node, index);
     }
@@ -407,6 +410,7 @@ impl Attempts {
     /// Journals and reports an outcome, and keeps it until the leader confirms it.
     fn close(&mut self, report: Report, effects: EffectClass, cluster: &mut Cluster) -> Result<(), StorageError> {
         tracing::debug!(attempt = %report.attempt(), "attempt ended");
+        start_log::ended(&report);
         self.recorder.ended(&report, effects, self.env.wall_ms())?;
         cluster.sessions().report_to_leader(&report);
         self.lease.remove_grace(&report.attempt());

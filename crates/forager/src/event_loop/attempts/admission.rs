@@ -66,7 +66,7 @@ impl Attempts {
         }
         if !self.needs_lease(&assign) {
             if let Some(outcome) = self.instant_outcome(&assign) {
-                self.count_call(assign.attempt);
+                self.count_call(&assign);
                 self.record_run_time(&assign, Duration::ZERO);
                 return self.close(Report::result(assign.attempt, outcome), assign.work.effects, cluster);
             }

@@ -45,12 +45,14 @@ fn dev_exec_runs_the_wordcount_example_to_success_and_leaves_no_process_behind()
     let (tools, graph) = (example("tools.toml"), example("wordcount.yaml"));
     let (tools, graph) = (tools.to_str().expect("UTF-8"), graph.to_str().expect("UTF-8"));
     let dev = Dev::start_exclusive(&["--tools", tools, "--exec", graph]);
-    let children = dev.wait_until_ready();
     let Dev { running, scratch, .. } = dev;
     let finished = running.finish().exits(0);
     let output = format!("{}{}", finished.stdout, finished.stderr);
     assert!(output.contains("wordcount succeeded"), "{output}");
     assert!(output.contains(r#""agrees":true"#), "the shards add up to the whole\n{output}");
+    let rows = output.lines().filter(|line| line.starts_with("queen-") || line.starts_with("forager-"));
+    let children: Vec<i32> = rows.filter_map(|row| row.split_whitespace().nth(1)?.parse().ok()).collect();
+    assert_eq!(children.len(), 6, "{output}");
     assert!(children.iter().all(|pid| !is_alive(*pid)), "a child outlived it");
     assert_eq!(processes_in(scratch.folder()), Vec::<i32>::new());
 }

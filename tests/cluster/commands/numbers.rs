@@ -33,10 +33,11 @@ nodes:
 fn a_workflows_runtime_is_rounded_as_in_released_versions_so_that_its_digest_stays() {
     let workflow = r#"{"name": "w", "schemaVersion": "1.5", "workflow": {"specification": {"tasks": [{"id": "a"}]},
         "execution": {"tasks": [{"id": "a", "runtimeInSeconds": 90.49999999999999}]}}}"#;
-    let files = Scratch::new();
-    let paths = [files.write("a.json", workflow), files.write("b.json", &workflow.replace("90.49999999999999", "91"))];
+    let (one, other) = (Scratch::new(), Scratch::new());
+    let paths = [one.write("w.json", workflow), other.write("w.json", &workflow.replace("90.49999999999999", "91"))];
     let [first, second] = paths.each_ref().map(|path| path.to_str().expect("UTF-8"));
-    // With another digest, the second submission would be a conflict.
-    let dev = Dev::start(&["--queens", "1", "--exec", first, second]);
-    assert_eq!(dev.running.finish().exits(0).stdout.matches("w succeeded").count(), 2);
+    let dev = Dev::start(&["--queens", "1", "--json", "--exec", first, second]);
+    let report = dev.running.finish().exits(0).json();
+    let [first, second] = [0, 1].map(|graph| report["graphs"][graph]["graph"]["digest"].as_str().expect("a digest"));
+    assert_eq!(first, second);
 }

@@ -51,7 +51,7 @@ async fn keys_and_listings_match_their_golden_form() {
     fixture.store.put_log(key(6), Bytes::new()).await.expect("it is available");
     let names = ["graphs/3/files/4-5-6/0", "graphs/3/files/4-5-6/listing", "graphs/3/logs/4-5-6", "markers/7"];
     assert_eq!(fixture.backend.memory.keys(), names.map(|name| format!("00000000000000010000000000000002/{name}")));
-    let json = fixture.store.get(&keys::listing(key(6)), None, u64::MAX).await.expect("it is available");
+    let json = fixture.store.get(&keys::listing(key(6)), None, 1 << 20).await.expect("it is available");
     assert_eq!(json.as_deref(), Some(crate::fuzz::LISTING.as_bytes()));
 }
 

@@ -83,7 +83,8 @@ pub(crate) fn prepare(
             bundle: job.bundle.clone(),
             variables: environment(job),
             dir: job.directory.clone(),
-            kills_on_failure: !assign.work.effects.may_overlap(),
+            // The next attempt could complete what a failed one left half done, such as an open transaction.
+            kills_on_failure: assign.work.effects != EffectClass::Pure,
             outputs: job.outputs.clone(),
         }));
     } else if let Some(directory) = &job.directory {

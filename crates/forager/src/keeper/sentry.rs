@@ -191,7 +191,10 @@ impl Supervisor<'_> {
             }
             if now >= self.deadlines.stop_at && !self.stopped {
                 self.stopped = true;
-                self.signal_group(Signal::TERM);
+                // Just before SIGKILL, a handler would run only in part, and could commit a failed attempt's work.
+                if now < self.deadlines.kill_at {
+                    self.signal_group(Signal::TERM);
+                }
             }
             if now >= self.deadlines.kill_at {
                 return;

@@ -10,7 +10,7 @@ mod stops;
 use std::sync::Arc;
 
 use antfarm_forager::{ForagerConfig, ForagerHandle, ForagerOptions, ProgramOptions};
-use antfarm_model::EffectClass::{self, Guarded, Irrevocable, Pure};
+use antfarm_model::EffectClass::{self, Guarded, Idempotent, Irrevocable, Pure};
 use antfarm_protocol::headers::LEVEL;
 use antfarm_protocol::{Assign, Extension, ForagerMessage, LogRequest, Outcome, TaskResult};
 use antfarm_storage::SystemDisk;

@@ -56,13 +56,23 @@ async fn the_processes_of_an_attempt_end_with_it_and_those_of_the_worker_stay() 
 }
 
 #[tokio::test]
-async fn a_worker_is_dead_before_a_guarded_or_irrevocable_failure_is_reported() {
+async fn a_worker_is_dead_before_a_failure_with_side_effects_is_reported() {
     let mut farm = Farm::start().await;
-    for effects in [Guarded, Irrevocable] {
+    for effects in [Idempotent, Guarded, Irrevocable] {
         let worker = farm.worker("t", effects).await;
         assert_eq!(farm.run(effects, &format!(r#"trap '' TERM; {SPAWN}; reply '"error":"no"'"#)).await, "Exit: no");
         assert!(!is_alive(worker) && !farm.has_spawned_processes().await);
     }
+}
+
+#[tokio::test]
+async fn the_worker_of_a_failed_attempt_runs_no_exit_handler() {
+    let mut farm = Farm::start().await;
+    for _ in 0..20 {
+        assert_eq!(farm.run(Idempotent, r#"trap ': > committed' TERM EXIT; reply '"error":"no"'"#).await, "Exit: no");
+    }
+    assert!(!farm.fixture.path("committed").exists());
+    assert_eq!(farm.worker("t", Idempotent).await, farm.worker("t", Idempotent).await);
 }
 
 #[tokio::test]

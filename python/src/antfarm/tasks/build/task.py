@@ -187,6 +187,11 @@ def describe(function: Callable[..., Any]) -> tuple[str, Any, bool]:
     return name, hint, hints.contains(hint, hints.is_path)
 
 
+def is_declared_idempotent(function: object) -> bool:
+    """Whether its decorator sets that effect class. A call's options and a graph's defaults can set it too."""
+    return isinstance(function, Task) and function._options.get("effects") == "idempotent"
+
+
 def collect(value: Any) -> Any:
     """The task that makes one result of several."""
     return value

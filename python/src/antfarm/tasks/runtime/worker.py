@@ -5,12 +5,14 @@ from __future__ import annotations
 import _thread
 import json
 import os
+import signal
 import sys
 import threading
 from contextlib import suppress
 from typing import Any, BinaryIO
 
 from .. import names
+from ..build.task import is_declared_idempotent
 from ..errors import GraphError, PermanentFailure, StaleFence, TemporaryFailure
 from ..values import TAG
 from . import attempt
@@ -26,9 +28,11 @@ class Worker:
     def __init__(self, bundle: str, manifest: dict[str, Any]) -> None:
         self.bundle = bundle
         self.modules = set(manifest["modules"])
+        self.made_idempotent = set(manifest["made_idempotent"])
         self.functions: dict[str, Function] = {}
         self.import_errors: dict[str, BaseException] = {}
         self.variables: dict[str, str] = {}
+        self.has_unfinished_work = False
         attempt.in_worker = attempt.is_importing = True
         for module in manifest["preload"]:
             try:
@@ -43,31 +47,53 @@ class Worker:
         self.had_children = has_children()
 
     def serve(self, requests: BinaryIO, replies: BinaryIO) -> None:
-        """Returns when the keeper closes `requests`."""
+        """Returns when the keeper closes `requests`. Exit handlers do not run while an attempt's work is half done."""
+        try:
+            self.exchange(requests, replies)
+        finally:
+            if self.has_unfinished_work and os.getpid() == self.pid:
+                os._exit(1)
+
+    def exchange(self, requests: BinaryIO, replies: BinaryIO) -> None:
         to_json = json.JSONEncoder(ensure_ascii=False, check_circular=False, separators=(",", ":")).encode
         from_json = json.JSONDecoder().raw_decode
         reply: dict[str, Any] = {"ready": True}
         while True:
+            self.has_unfinished_work = has_failed = "error" in reply
+            # A 0.2.0 forager sends SIGTERM just before it kills the worker of a failed attempt.
+            has_handler = has_failed and callable(signal.getsignal(signal.SIGTERM))
+            handler = signal.signal(signal.SIGTERM, signal.SIG_DFL) if has_handler else None
             flush_output()
             replies.write(f"{to_json(reply)}\n".encode(errors="replace"))
             replies.flush()
             line = requests.readline().decode()
+            if has_failed and "retire" in reply and not line:
+                return
+            self.has_unfinished_work = bool(line)
+            if has_handler:
+                signal.signal(signal.SIGTERM, handler)
             if not line:
                 return
             reply = self.answer(from_json(line)[0], QUOTED_TAG in line)
 
     def answer(self, request: dict[str, Any], has_tags: bool) -> dict[str, Any]:
         reply = {"id": request["id"]}
+        function = None
         try:
             self.enter(request["dir"], request["env"])
             name, args, *kwargs = request["args"]
             if name not in self.functions:
                 self.functions[name] = Function(name, self.bundle, self.find)
-            reply["result"] = self.functions[name].call(args, kwargs[0] if kwargs else {}, request["dir"], has_tags)
+            function = self.functions[name]
+            reply["result"] = function.call(args, kwargs[0] if kwargs else {}, request["dir"], has_tags)
         except BaseException as error:
             if os.getpid() != self.pid:
                 raise
             reply |= self.report(error)
+            if function and (
+                function.name in self.made_idempotent or is_declared_idempotent(names.find(function.name))
+            ):
+                reply["retire"] = True  # A 0.2.0 forager would keep this worker, with any open transaction.
         if os.getpid() != self.pid:  # The task forked, and its child returned too.
             sys.exit()
         if leftover := self.leftover():

@@ -32,7 +32,13 @@ USES_CLIENT = re.compile(rb"\bClient\b|antfarm\.client")
 class Bundle:
     """Equal source and arguments give equal files, so that a later run finds its workers alive."""
 
-    def __init__(self, contents: Contents, patterns: Sequence[str], declared: Sequence[str] | Path | None) -> None:
+    def __init__(
+        self,
+        contents: Contents,
+        patterns: Sequence[str],
+        declared: Sequence[str] | Path | None,
+        made_idempotent: Sequence[str],
+    ) -> None:
         sources = Sources(contents.task_modules, contents.class_modules)
         sources.check_guard()
         code = {f"src/{sources.path(name)}": file.read_bytes() for name, file in sources.files.items()}
@@ -47,7 +53,12 @@ class Bundle:
             code[f"install/{installation.file}"] = installation.text.encode()
             digest = hashlib.sha256(json.dumps(installation).encode()).hexdigest()[:32]
             install = {"file": installation.file, "python": installation.python, "digest": digest}
-        manifest = {"preload": sorted(sources.preload), "modules": sorted(sources.visited), "install": install}
+        manifest = {
+            "preload": sorted(sources.preload),
+            "modules": sorted(sources.visited),
+            "install": install,
+            "made_idempotent": made_idempotent,
+        }
         code["manifest.json"] = json.dumps(manifest).encode()
         self.files = contents.files | {name: Entry(content) for name, content in code.items()}
         for pattern in patterns:

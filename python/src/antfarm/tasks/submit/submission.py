@@ -19,7 +19,7 @@ from ...errors import InvalidError, printable
 from ..build.contents import Entry
 from ..build.options import PARAM_TYPES
 from ..build.scope import Scope
-from ..build.task import BUNDLE_DIRECTORY, COMMAND
+from ..build.task import BUNDLE_DIRECTORY, COMMAND, is_declared_idempotent
 from ..errors import GraphError, GraphWarning
 from .bundle import Bundle, write_files
 from .results import find
@@ -46,7 +46,10 @@ class Submission:
         self.params = {name: self.contents.value(value, f"parameter {name}") for name, value in params.items()}
         for name, value in self.params.items():
             check_param(name, value, header.get("params", {}))
-        self.bundle = Bundle(self.contents, files, dependencies)
+        # Workers see the decorators. Leaving those tasks out lets graphs that call different ones share a bundle.
+        idempotent = set(idempotent_tasks(header | {"nodes": scope.nodes}))
+        made_idempotent = sorted(name for name in idempotent if not is_declared_idempotent(find(name)))
+        self.bundle = Bundle(self.contents, files, dependencies, made_idempotent)
 
     def new_run(self, id: str | None, client: Client | None) -> Run:
         unique = f"{self.name:.103}-{time.strftime('%Y%m%d-%H%M%S', time.gmtime())}-{secrets.token_hex(4)}"
@@ -124,6 +127,16 @@ def task_nodes(nodes: dict[str, Any]) -> Iterator[dict[str, Any]]:
             yield from task_nodes(node["graph"]["nodes"])
         elif "run" in node:
             yield node
+
+
+def idempotent_tasks(graph: dict[str, Any], default: object = "guarded") -> Iterator[str]:
+    """The functions of the nodes that may be `idempotent`."""
+    default = (graph.get("defaults") or {}).get("effects", default)
+    for node in graph["nodes"].values():
+        if "graph" in node:
+            yield from idempotent_tasks(node["graph"], default)
+        elif "run" in node and node.get("effects", default) not in ("pure", "guarded", "irrevocable"):
+            yield node["args"][0].removesuffix("+")
 
 
 def argument_sizes(nodes: dict[str, Any]) -> Iterator[tuple[str, int]]:

@@ -65,13 +65,14 @@ def save(step="load", options=""):
         ("declared", "x"),
         ("load", "x"),
         ("load.options(effects='idempotent')", "x"),
-        ("declared.options(timeout=5)", "slow"),
+        ("declared", "slow"),
     ],
 )
 def test_the_next_task_succeeds_and_commits_only_its_own_rows(rows, cluster, step, amount):
-    forager = cluster.client.foragers()[0]["name"]
+    forager = next(cluster.client.foragers())["name"]
     for day, value in ("mon", amount), ("tue", 5):
-        graph = f"with Graph('g') as g: {step}.options(pin={forager!r})({day!r}, {value!r})"
+        timeout = 3 if value == "slow" else 600
+        graph = f"with Graph('g') as g: {step}.options(pin={forager!r}, timeout={timeout})({day!r}, {value!r})"
         done = python("-c", f"from sales import *\n{graph}\nprint(g.run(check=False).state)")
         assert done.stdout.strip() == ("failed" if day == "mon" else "succeeded")
     assert rows() == {"mon": 1, "tue": 5}

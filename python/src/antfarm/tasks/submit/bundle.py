@@ -9,7 +9,6 @@ install/                    the dependencies
 
 from __future__ import annotations
 
-import hashlib
 import io
 import json
 import re
@@ -47,12 +46,13 @@ class Bundle:
                 code["_start.py" if file == START else file.relative_to(PACKAGE.parent).as_posix()] = file.read_bytes()
         main = Path(getattr(sys.modules["__main__"], "__file__", None) or "")
         scripts = [main, *(sources.files[name] for name in sources.preload)]
-        installation = dependencies.resolve(declared, [script for script in scripts if script.is_file()])
+        installation = dependencies.resolve(
+            declared, [script for script in scripts if script.is_file()], sorted(sources.files.values())
+        )
         self.installs, install = installation is not None, None
         if installation:
-            code[f"install/{installation.file}"] = installation.text.encode()
-            digest = hashlib.sha256(json.dumps(installation).encode()).hexdigest()[:32]
-            install = {"file": installation.file, "python": installation.python, "digest": digest}
+            code |= {f"install/{name}": text.encode() for name, text in installation.files().items()}
+            install = installation.manifest()
         manifest = {
             "preload": sorted(sources.preload),
             "modules": sorted(sources.visited),

@@ -40,7 +40,7 @@ use v2::{CommandV2, EntryV2, RecordV2};
 use v3::files::GraphFilesV3;
 use v3::flow::{GateV3, GraphFlowV3};
 use v3::instance::InstanceV3;
-use v3::{EntryV3, RecordV3};
+use v3::{CommandV3, EntryV3, RecordV3};
 
 /// The type tag in a blob's header. Variants are appended, never renumbered.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -84,6 +84,7 @@ pub(crate) fn command_level(command: &Command) -> FeatureLevel {
     } else if CommandV2::fits(command) {
         FeatureLevel::V2
     } else {
+        debug_assert!(CommandV3::fits(command), "{command:?} needs format version 4");
         FeatureLevel::V3
     }
 }
@@ -170,6 +171,7 @@ pub(crate) fn encode_record(record: &Record) -> Vec<u8> {
     } else if RecordV2::fits(record) {
         encode(Kind::SnapshotRecord, 2, &RecordV2::freeze(record))
     } else {
+        debug_assert!(RecordV3::fits(record), "{record:?} needs format version 4");
         encode(Kind::SnapshotRecord, 3, &RecordV3::freeze(record))
     }
 }

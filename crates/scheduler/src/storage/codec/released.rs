@@ -1,9 +1,9 @@
 //! Makes it a compile error to add a variant to a released format, which older replicas could not read.
 //!
-//! Instead, list the new variant after `except` in the `frozen!` declaration, and store it in the newest version.
+//! Instead, list the new variant after `except` in the `frozen!` declaration, and store it in an unreleased version.
 
 use super::frozen::Variants;
-use super::{v1, v2};
+use super::{v1, v2, v3};
 
 macro_rules! released {
     ($($stored:ty: $count:literal,)*) => {
@@ -59,4 +59,28 @@ released! {
     v2::workflow::ForEachV2: 2,
     v2::workflow::VariableV2: 2,
     v2::workflow::WorkflowRecordV2: 6,
+    v3::CommandV3: 12,
+    v3::RecordV3: 14,
+    v3::files::FilesCommandV3: 10,
+    v3::files::FilesRecordV3: 7,
+    v3::files::ArchiveCommandV3: 4,
+    v3::flow::FlowCommandV3: 4,
+    v3::flow::FlowRecordV3: 6,
+    v3::flow::ActionV3: 2,
+    v3::flow::OnCancelV3: 2,
+    v3::flow::StoredChildV3: 2,
+    v3::flow::StageV3: 7,
+    v3::flow::ConditionV3: 4,
+    v3::instance::EndingV3: 9,
+    v3::request::RequestCommandV3: 3,
+    v3::request::RequestsRecordV3: 2,
+    v3::request::RequestAnswerV3: 3,
+    v3::request::ReplyV3: 9,
+    v3::resources::ResourceCommandV3: 3,
+    v3::resources::ResourceRecordV3: 4,
+    v3::resources::EnforcementV3: 3,
+    v3::restore::RestoreCommandV3: 2,
+    v3::restore::PassedDeadlinesV3: 2,
+    v3::restore::RestorePauseV3: 2,
+    v3::restore::RestoredRecordV3: 3,
 }

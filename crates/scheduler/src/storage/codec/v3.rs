@@ -1,19 +1,17 @@
-//! Format version 3: the commands and snapshot records that feature level 3 adds. It may change until it is released.
+//! Format version 3: the commands and snapshot records that feature level 3 adds. It is released and never changes.
 
 mod drill;
 pub(super) mod files;
 pub(super) mod flow;
 pub(super) mod instance;
-mod request;
-mod resources;
-mod restore;
+pub(super) mod request;
+pub(super) mod resources;
+pub(super) mod restore;
 
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
-
 use super::buffers::Bytes;
-use super::frozen::{Frozen, frozen};
+use super::frozen::{Frozen, frozen, stored_enum};
 use super::v1::entry::AttemptsV1;
 use super::v2::CommandV2;
 use super::v2::drill::DrillOutcomeV2;
@@ -22,7 +20,7 @@ use crate::command::{AttemptOutcome, Command, DrillCommand, Entry, ScheduleComma
 use crate::state::ScheduleRecord;
 use crate::storage::snapshot::{Record, SchedulesRecord, WorkflowRecord};
 
-/// A pattern that matches the commands added after version 2. List a new command here, and add its stored form below.
+/// A pattern that matches the commands added after version 2. List a new command here.
 macro_rules! commands_after_v2 {
     () => {
         Command::Request(_)
@@ -38,41 +36,100 @@ pub(super) use commands_after_v2;
 
 frozen! { struct EntryV3 for Entry { epoch: u64, wall: u64, elapsed: u64, commands: Vec<CommandV3> } }
 
-#[derive(Serialize, Deserialize)]
-enum CommandV3 {
-    V2(CommandV2),
-    Request(Box<request::RequestCommandV3>),
-    Restore(restore::RestoreCommandV3),
-    EndMasked {
-        forager: u32,
-        attempts: AttemptsV1,
-        result: Arc<str>,
-    },
-    Files(Box<files::FilesCommandV3>),
-    EndWithOutputs {
-        forager: u32,
-        attempts: AttemptsV1,
-        result: Arc<str>,
-        masked: bool,
-        outputs: Box<files::OutputsV3>,
-    },
-    DefineSchedule {
-        definition: Box<ScheduleV2>,
-        bundle: Option<[u8; 32]>,
-    },
-    ReportDrill {
-        id: u64,
-        outcome: DrillOutcomeV2,
-        results: Vec<drill::DrillResultV3>,
-    },
-    Flow(Box<flow::FlowCommandV3>),
-    DefineTool(Box<resources::ToolV3>),
-    Resources(Box<resources::ResourceCommandV3>),
-    SubmitBatch(Vec<Bytes>),
+stored_enum! {
+    CommandV3 {
+        V2(CommandV2),
+        Request(Box<request::RequestCommandV3>),
+        Restore(restore::RestoreCommandV3),
+        EndMasked {
+            forager: u32,
+            attempts: AttemptsV1,
+            result: Arc<str>,
+        },
+        Files(Box<files::FilesCommandV3>),
+        EndWithOutputs {
+            forager: u32,
+            attempts: AttemptsV1,
+            result: Arc<str>,
+            masked: bool,
+            outputs: Box<files::OutputsV3>,
+        },
+        DefineSchedule {
+            definition: Box<ScheduleV2>,
+            bundle: Option<[u8; 32]>,
+        },
+        ReportDrill {
+            id: u64,
+            outcome: DrillOutcomeV2,
+            results: Vec<drill::DrillResultV3>,
+        },
+        Flow(Box<flow::FlowCommandV3>),
+        DefineTool(Box<resources::ToolV3>),
+        Resources(Box<resources::ResourceCommandV3>),
+        SubmitBatch(Vec<Bytes>),
+    }
 }
 
 impl Frozen<Command> for CommandV3 {
-    #[expect(clippy::wildcard_enum_match_arm, reason = "version 2 lists the commands that it cannot express")]
+    fn fits(command: &Command) -> bool {
+        match command {
+            Command::Request(command) => request::RequestCommandV3::fits(command),
+            Command::Restore(command) => restore::RestoreCommandV3::fits(command),
+            Command::Files(command) => files::FilesCommandV3::fits(command),
+            Command::Flow(command) => flow::FlowCommandV3::fits(command),
+            Command::DefineTool(tool) => resources::ToolV3::fits(tool),
+            Command::Resources(command) => resources::ResourceCommandV3::fits(command),
+            Command::SubmitBatch(_) => true,
+            Command::End { forager: _, attempts, outcome: AttemptOutcome::SucceededMasked { result: _ } } => {
+                AttemptsV1::fits(attempts)
+            }
+            Command::End {
+                forager: _,
+                attempts,
+                outcome: AttemptOutcome::SucceededWithOutputs { result: _, masked: _, outputs },
+            } => AttemptsV1::fits(attempts) && files::OutputsV3::fits(outputs),
+            Command::Schedule(ScheduleCommand::Define { definition, bundle: _ }) => ScheduleV2::fits(definition),
+            Command::Drill(DrillCommand::Report { id: _, outcome, results }) => {
+                DrillOutcomeV2::fits(outcome) && results.iter().all(drill::DrillResultV3::fits)
+            }
+            #[expect(deprecated, reason = "released commands stay valid")]
+            Command::PutTool(_)
+            | Command::DeleteTool { .. }
+            | Command::Upload { .. }
+            | Command::Submit(_)
+            | Command::CancelGraph { .. }
+            | Command::PauseGraph { .. }
+            | Command::ResumeGraph { .. }
+            | Command::RemoveGraph { .. }
+            | Command::Decide(_)
+            | Command::Register(_)
+            | Command::Drain { .. }
+            | Command::Undrain { .. }
+            | Command::Suspect { .. }
+            | Command::Trust { .. }
+            | Command::Lose { .. }
+            | Command::Assign { .. }
+            | Command::Started { .. }
+            | Command::Reject { .. }
+            | Command::Return { .. }
+            | Command::End { .. }
+            | Command::RaiseFeatureLevel { .. }
+            | Command::RemoveForager { .. }
+            | Command::SetWorkBudget { .. }
+            | Command::SetClusterUid(_)
+            | Command::RewindWall
+            | Command::Configure(_)
+            | Command::PutLimitedTool(_)
+            | Command::Lease(_)
+            | Command::Activate(_)
+            | Command::Drill(_)
+            | Command::Schedule(_)
+            | Command::Access(_)
+            | Command::RetryGraph(_) => CommandV2::fits(command),
+        }
+    }
+
+    #[expect(clippy::wildcard_enum_match_arm, reason = "`fits` lists every command")]
     fn freeze(command: &Command) -> Self {
         match command {
             Command::Restore(command) => Self::Restore(Frozen::freeze(command)),
@@ -139,27 +196,74 @@ impl Frozen<Command> for CommandV3 {
     }
 }
 
-/// The records that no older version can express.
-#[derive(Serialize, Deserialize)]
-pub(super) enum RecordV3 {
-    Requests(request::RequestsRecordV3),
-    ItemKeys,
-    Restore(restore::RestoreV3),
-    RestoredGraph(restore::RestoredRecordV3),
-    Instances(Vec<instance::InstanceV3>),
-    Expanded { node: u32, instances: Vec<instance::InstanceV3> },
-    Files(files::FilesRecordV3),
-    GraphBundle([u8; 32]),
-    NodeFiles(Vec<(u32, Box<files::NodeFilesV3>)>),
-    Schedule { record: Box<ScheduleRecordV2>, bundle: Option<[u8; 32]> },
-    DrillHistory(Box<drill::DrillHistoryV3>),
-    Flow(flow::FlowRecordV3),
-    Gates(Vec<flow::GateV3>),
-    Resources(resources::ResourceRecordV3),
+// The records that no older version can express.
+stored_enum! {
+    RecordV3 {
+        Requests(request::RequestsRecordV3),
+        ItemKeys,
+        Restore(restore::RestoreV3),
+        RestoredGraph(restore::RestoredRecordV3),
+        Instances(Vec<instance::InstanceV3>),
+        Expanded { node: u32, instances: Vec<instance::InstanceV3> },
+        Files(files::FilesRecordV3),
+        GraphBundle([u8; 32]),
+        NodeFiles(Vec<(u32, Box<files::NodeFilesV3>)>),
+        Schedule { record: Box<ScheduleRecordV2>, bundle: Option<[u8; 32]> },
+        DrillHistory(Box<drill::DrillHistoryV3>),
+        Flow(flow::FlowRecordV3),
+        Gates(Vec<flow::GateV3>),
+        Resources(resources::ResourceRecordV3),
+    }
 }
 
 impl Frozen<Record> for RecordV3 {
-    #[expect(clippy::wildcard_enum_match_arm, reason = "older versions list the records that they cannot express")]
+    fn fits(record: &Record) -> bool {
+        match record {
+            Record::Requests(record) => request::RequestsRecordV3::fits(record),
+            Record::Restore(restore) => restore::RestoreV3::fits(restore),
+            Record::Files(record) => files::FilesRecordV3::fits(record),
+            Record::DrillHistory(history) => drill::DrillHistoryV3::fits(history),
+            Record::Resources(record) => resources::ResourceRecordV3::fits(record),
+            Record::Schedules(SchedulesRecord::Schedule(record)) => ScheduleRecordV2::fits(&without_bundle(record)),
+            Record::Instances(instances) | Record::Workflow(WorkflowRecord::Expanded { node: _, instances }) => {
+                instances.iter().all(instance::InstanceV3::fits)
+            }
+            Record::Workflow(WorkflowRecord::ItemKeys | WorkflowRecord::Bundle(_)) => true,
+            Record::Workflow(WorkflowRecord::Restored(record)) => restore::RestoredRecordV3::fits(record),
+            Record::Workflow(WorkflowRecord::Files(nodes)) => nodes.iter().all(|(_, it)| files::NodeFilesV3::fits(it)),
+            Record::Workflow(WorkflowRecord::Flow(record)) => flow::FlowRecordV3::fits(record),
+            Record::Workflow(WorkflowRecord::Gates(gates)) => gates.iter().all(flow::GateV3::fits),
+            Record::Header { .. }
+            | Record::Tool { .. }
+            | Record::Forager(_)
+            | Record::Upload { .. }
+            | Record::Tombstone { .. }
+            | Record::Graph(_)
+            | Record::Nodes(_)
+            | Record::Progress(_)
+            | Record::GraphEnd
+            | Record::End
+            | Record::RemovedMembers(_)
+            | Record::FeatureLevel(_)
+            | Record::Settings { .. }
+            | Record::Backlog(_)
+            | Record::Lease(_)
+            | Record::ClusterUid(_)
+            | Record::Drill(_)
+            | Record::Access(_)
+            | Record::Limiter(..)
+            | Record::RemovedGraph { .. }
+            | Record::Schedules(SchedulesRecord::Owner { .. })
+            | Record::Workflow(
+                WorkflowRecord::Controls(_)
+                | WorkflowRecord::Retried { .. }
+                | WorkflowRecord::MaxParallel(_)
+                | WorkflowRecord::Requires(_),
+            ) => false,
+        }
+    }
+
+    #[expect(clippy::wildcard_enum_match_arm, reason = "`fits` lists every record")]
     fn freeze(record: &Record) -> Self {
         match record {
             Record::Restore(restore) => Self::Restore(Frozen::freeze(restore)),
@@ -174,7 +278,7 @@ impl Frozen<Record> for RecordV3 {
             Record::Workflow(WorkflowRecord::Bundle(digest)) => Self::GraphBundle(digest.0),
             Record::Workflow(WorkflowRecord::Files(nodes)) => Self::NodeFiles(Frozen::freeze(nodes)),
             Record::Schedules(SchedulesRecord::Schedule(record)) => {
-                let older = ScheduleRecord { bundle: None, ..ScheduleRecord::clone(record) };
+                let older = without_bundle(record);
                 Self::Schedule { record: Box::new(Frozen::freeze(&older)), bundle: Frozen::freeze(&record.bundle) }
             }
             Record::DrillHistory(history) => Self::DrillHistory(Frozen::freeze(history)),
@@ -208,4 +312,9 @@ impl Frozen<Record> for RecordV3 {
             }
         }
     }
+}
+
+/// The part of a schedule that version 2 stores.
+fn without_bundle(record: &ScheduleRecord) -> ScheduleRecord {
+    ScheduleRecord { bundle: None, ..record.clone() }
 }

@@ -4,7 +4,7 @@
 #   tests/guest/run.sh --binary FILE --previous FILE [--guest DIR] [--keep] [CHECK...]
 #
 #   --binary FILE    the binary to package
-#   --previous FILE  the binary of 0.1.1, which only the check `upgrade` needs
+#   --previous FILE  the binary of a release since 0.1.1, which only the check `upgrade` needs
 #   --guest DIR      where the image is, or is built (default: target/guest)
 #   --keep           leave the guest running, for `guest.sh DIR run` and for the next call
 #   CHECK            names of files in checks/, without .sh (default: all)
@@ -16,7 +16,6 @@ shopt -s inherit_errexit
 
 here=$(dirname "$(realpath "$0")")
 repository=${here%/tests/guest}
-previous_commit=9372f4f
 usage() { sed -n '2,/^set /s/^# \?//p' "$here/run.sh" >&2; exit 2; }
 
 binary='' previous='' dir=$repository/target/guest keep='' checks=()
@@ -49,7 +48,9 @@ mkdir "$scratch"/{files,source}
 cp -r "$here"/{common.sh,checks} "$repository/deploy/Dockerfile" "$scratch/files"
 package "$repository" "$binary" current
 if [ -n "$previous" ]; then
-  git -C "$repository" archive $previous_commit | tar --extract --directory "$scratch/source"
+  version=$("$previous" --version | cut -d ' ' -f 2)
+  commit=$(sed -n "/^## $version\$/,/^Commit /s/^Commit \(.*\)\.\$/\1/p" "$repository/CHANGELOG.md")
+  git -C "$repository" archive "${commit:?the changelog has no commit for $version}" | tar --extract --directory "$scratch/source"
   package "$scratch/source" "$previous" previous
 fi
 guest build

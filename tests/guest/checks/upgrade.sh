@@ -1,17 +1,22 @@
 # shellcheck shell=bash
-# The steps of docs/upgrades.md, from the package of 0.1.1, while a guarded program runs.
+# The steps of docs/upgrades.md, from the package of a release, while a guarded program runs.
 
 check() {
   deploy previous
   hold upgraded
   runs 'echo kept > ~/.netrc'
+  local previous
+  previous=$(antfarm --version)
   install_package current
-  for role in queen forager; do drop_in $role WatchdogSec=5s; done
-  sleep 7 # the old processes do not feed the new units' watchdog
-  for role in queen forager; do has $role NRestarts 0; done
-
-  signal queen HUP # kills a queen of 0.1.1
-  await has_restarted queen 1
+  if [[ $previous == *' 0.1.1'* ]]; then
+    for role in queen forager; do drop_in $role WatchdogSec=5s; done
+    sleep 7 # the old processes do not feed the new units' watchdog
+    for role in queen forager; do has $role NRestarts 0; done
+    signal queen HUP # kills a queen of 0.1.1
+    await has_restarted queen 1
+  else
+    systemctl restart antfarm-queen
+  fi
   await has queen StatusText Running
 
   sed -i '1i slotz = 4' /etc/antfarm/forager.toml

@@ -1,7 +1,9 @@
 //! Data written by each release opens with nothing lost, and can be raised to the latest feature level.
 
+mod level_3;
+
 use std::collections::BTreeMap;
-use std::net::TcpListener;
+use std::net::{SocketAddr, TcpListener};
 use std::path::Path;
 
 use antfarm_model::FeatureLevel;
@@ -12,11 +14,8 @@ use serde_json::{Value, json};
 
 use crate::support::fixtures::{GRAPH_TIMEOUT, SHORT_TIMEOUT};
 
-/// The engine and HTTP port of each queen.
-const QUEENS: [(&str, u16); 2] = [("segments", 7101), ("sled", 7102)];
-
-/// A port that a test binds as a lock, so that only one test at a time uses a fixture's fixed addresses.
-const LOCK_PORT: u16 = 7100;
+/// The engine and member id of each queen.
+const QUEENS: [(&str, u16); 2] = [("segments", 1), ("sled", 2)];
 
 #[test]
 fn data_written_by_0_1_0_opens_without_loss_on_both_storage_engines() {
@@ -56,7 +55,7 @@ fn a_backup_from_0_1_1_is_restored_without_loss_on_both_storage_engines() {
 
 #[test]
 fn the_recover_command_preserves_data_of_earlier_releases_on_both_storage_engines() {
-    for fixture in [Fixture::of_0_1_0, Fixture::of_0_1_1] {
+    for fixture in [Fixture::of_0_1_0, Fixture::of_0_1_1, Fixture::of_0_2_0] {
         let fixture = fixture();
         for (engine, _) in QUEENS {
             let before = fixture.offline(&["inspect", engine]);
@@ -73,8 +72,9 @@ fn the_recover_command_preserves_data_of_earlier_releases_on_both_storage_engine
 struct Fixture {
     scratch: Scratch,
     level: u16,
-    /// The address of both queens, which is part of the stored membership.
-    host: &'static str,
+    /// Adding a queen's id to this port gives its HTTP address, which is part of the stored membership. A test binds the
+    /// port itself as a lock, so that only one test at a time uses these addresses.
+    base: SocketAddr,
     expected: Value,
     _addresses: TcpListener,
     _turn: Turn,
@@ -82,29 +82,39 @@ struct Fixture {
 
 impl Fixture {
     fn of_0_1_0() -> Self {
-        Self::copy("0.1.0", 1, "127.1.0.10")
+        Self::copy("0.1.0", 1, "127.1.0.10:7100")
     }
 
     fn of_0_1_1() -> Self {
-        Self::copy("0.1.1", 2, "127.1.0.11")
+        Self::copy("0.1.1", 2, "127.1.0.11:7100")
     }
 
-    fn copy(version: &str, level: u16, host: &'static str) -> Self {
+    fn of_0_2_0() -> Self {
+        let fixture = Self::copy("0.2.0", 3, "127.1.0.20:17100");
+        let store = fixture.scratch.path("store");
+        for file in ["segments.toml", "sled.toml", "forager.toml"] {
+            fixture.scratch.write(file, &format!("store.url = 'file://{}'\n{}", store.display(), fixture.read(file)));
+        }
+        fixture
+    }
+
+    fn copy(version: &str, level: u16, base: &str) -> Self {
+        let base: SocketAddr = base.parse().expect("a socket address");
         let turn = Turn::take();
-        let lock = wait_until("the fixture's addresses", GRAPH_TIMEOUT, || Ok(TcpListener::bind((host, LOCK_PORT))?));
+        let lock = wait_until("the fixture's addresses", GRAPH_TIMEOUT, || Ok(TcpListener::bind(base)?));
         let scratch = Scratch::new();
         copy(&Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("fixtures/{version}/cluster")), scratch.folder());
         let expected = std::fs::read(scratch.path("expected.json")).expect("it was copied");
         let expected = serde_json::from_slice(&expected).expect("it is JSON");
-        Self { scratch, level, host, expected, _addresses: lock, _turn: turn }
+        Self { scratch, level, base, expected, _addresses: lock, _turn: turn }
     }
 
     /// Starts the queens, and checks that their state digest and API responses match those recorded from the release.
     fn open_and_verify(&self) -> [Running; 2] {
         // A queen that runs alone has no quorum, so it reports exactly the state that it read from disk.
-        for (engine, port) in QUEENS {
+        for (engine, id) in QUEENS {
             let _queen = self.start("queen", engine);
-            assert_contains(&self.get_from(port, "/v1/cluster"), &self.expected[engine]);
+            assert_contains(&self.get_from(id, "/v1/cluster"), &self.expected[engine]);
         }
         let queens = self.start_queens();
         self.assert_responses(|_| true);
@@ -127,7 +137,7 @@ impl Fixture {
 
     /// Returns the graphs as raw JSON text, because the order of the nodes is part of a graph's digest.
     fn submitted_graphs(&self) -> Vec<Box<RawValue>> {
-        let text = std::fs::read_to_string(self.scratch.path("expected.json")).expect("it was copied");
+        let text = self.read("expected.json");
         let fields: BTreeMap<String, Box<RawValue>> = serde_json::from_str(&text).expect("it is JSON");
         serde_json::from_str(fields["graphs"].get()).expect("it is a list")
     }
@@ -139,9 +149,9 @@ impl Fixture {
         drop(queens);
         let queens = self.start_queens();
         self.assert_responses(|_| true);
-        for (_, port) in QUEENS {
+        for (_, id) in QUEENS {
             wait_until("the latest level after a restart", SHORT_TIMEOUT, || {
-                ensure!(self.get_from(port, "/v1/cluster")["feature_level"] == latest);
+                ensure!(self.get_from(id, "/v1/cluster")["feature_level"] == latest);
                 Ok(())
             });
         }
@@ -150,7 +160,7 @@ impl Fixture {
 
     fn replay_journal(&self) -> Running {
         // Make the program fail if it runs again, so that a success can come only from the forager's journal.
-        let config = std::fs::read_to_string(self.scratch.path("forager.toml")).expect("it was copied");
+        let config = self.read("forager.toml");
         self.scratch.write("forager.toml", &config.replace("sleep 3", "exit 1"));
         let forager = self.start("forager", "forager");
         let _ = self.antfarm(&["graph", "wait", "in-journal"]).exits(0);
@@ -166,7 +176,8 @@ impl Fixture {
             let graph = format!("failed-{place}");
             let _ = self.antfarm(&["graph", "retry", &graph]).exits(0);
             let _ = self.antfarm(&["graph", "wait", &graph]).exits(0);
-            let result = &self.get(&format!("/v1/graphs/{graph}/results"))["results"][1];
+            let results = self.get(&format!("/v1/graphs/{graph}/results"));
+            let result = results["results"].as_array().and_then(|all| all.last()).expect("it has results");
             assert_contains(result, &json!({"id": "each[1]", "result": self.expected["keys"][&graph]}));
 
             let _ = self.antfarm(&["schedule", "trigger", &format!("active-{place}")]).exits(0);
@@ -191,6 +202,10 @@ impl Fixture {
         }
     }
 
+    fn read(&self, file: &str) -> String {
+        std::fs::read_to_string(self.scratch.path(file)).unwrap_or_else(|error| panic!("cannot read {file}: {error}"))
+    }
+
     fn start_queens(&self) -> [Running; 2] {
         QUEENS.map(|(engine, _)| self.start("queen", engine))
     }
@@ -208,16 +223,16 @@ impl Fixture {
         self.antfarm(&[&["cluster", "--json"], arguments].concat()).exits(0).json()
     }
 
-    fn http(&self, port: u16) -> Http {
-        Http::at(format!("{}:{port}", self.host).parse().expect("a socket address"))
+    fn http(&self, id: u16) -> Http {
+        Http::at(SocketAddr::new(self.base.ip(), self.base.port() + id))
     }
 
     fn get(&self, path: &str) -> Value {
         self.get_from(QUEENS[0].1, path)
     }
 
-    fn get_from(&self, port: u16, path: &str) -> Value {
-        wait_until(&format!("GET {path}"), SHORT_TIMEOUT, || self.http(port).get(path)?.ok())
+    fn get_from(&self, id: u16, path: &str) -> Value {
+        wait_until(&format!("GET {path}"), SHORT_TIMEOUT, || self.http(id).get(path)?.ok())
     }
 }
 

@@ -1,5 +1,7 @@
 //! Tests of rolling upgrades and rollbacks between each released binary and the current build.
 
+mod level_3;
+
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::mpsc::{self, TryRecvError};
@@ -24,6 +26,8 @@ const WRITES_PER_STEP: usize = 30;
 
 pub(crate) const V0_1_0: Release = Release { version: "0.1.0", level: 1 };
 pub(crate) const V0_1_1: Release = Release { version: "0.1.1", level: 2 };
+const V0_2_0: Release = Release { version: "0.2.0", level: 3 };
+const RELEASES: [Release; 3] = [V0_1_0, V0_1_1, V0_2_0];
 
 #[derive(Clone, Copy)]
 pub(crate) struct Release {
@@ -64,12 +68,24 @@ fn a_0_1_1_cluster_on_sled_storage_survives_upgrade_rollback_and_a_second_upgrad
 
 #[test]
 #[ignore = "needs the released binaries in ANTFARM_RELEASES"]
+fn a_0_2_0_cluster_on_segments_storage_survives_upgrade_rollback_and_a_second_upgrade_under_load() {
+    upgrade_under_load(V0_2_0, "segments");
+}
+
+#[test]
+#[ignore = "needs the released binaries in ANTFARM_RELEASES"]
+fn a_0_2_0_cluster_on_sled_storage_survives_upgrade_rollback_and_a_second_upgrade_under_load() {
+    upgrade_under_load(V0_2_0, "sled");
+}
+
+#[test]
+#[ignore = "needs the released binaries in ANTFARM_RELEASES"]
 fn a_new_cluster_with_one_queen_of_an_old_release_starts_at_that_releases_feature_level() {
     let cluster = Cluster::spec().foragers(0).start();
     let config = cluster.scratch().path("queen-2.toml"); // the other new queen has no self-repair
     let text = std::fs::read_to_string(&config).expect("it was written");
     std::fs::write(config, format!("repair.enabled = true\n{text}")).expect("it is writable");
-    for (release, old_id) in [(V0_1_0, 1), (V0_1_0, 3), (V0_1_1, 1), (V0_1_1, 3)] {
+    for (release, old_id) in RELEASES.into_iter().flat_map(|release| [(release, 1), (release, 3)]) {
         let old = release.binary();
         cluster.queens().iter().for_each(|queen| queen.kill());
         for queen in cluster.queens() {
@@ -92,8 +108,8 @@ fn adding_a_queen_with_another_clusters_log_is_refused_whatever_its_version() {
     let config = std::fs::read_to_string(cluster.scratch().path(&file)).expect("it has a configuration");
     let alone = format!("initial_members = [{{ id = {id}, http = {http:?}, raft = {raft:?} }}]\n# join");
     cluster.scratch().write(&file, &config.replace("join", &alone));
-    for build in [&V0_1_0.binary(), &V0_1_1.binary(), binary()] {
-        foreign.start_with(build);
+    for build in RELEASES.into_iter().map(Release::binary).chain([binary().to_owned()]) {
+        foreign.start_with(&build);
         wait_until("the foreign queen to lead", SHORT_TIMEOUT, || {
             ensure!(foreign.leads());
             Ok(())
@@ -139,7 +155,11 @@ fn upgrade_under_load(release: Release, engine: &str) {
     cluster.agrees();
     assert_eq!(levels(&cluster), [FeatureLevel::LATEST.0; 3]);
     test.run_on("forager-2", "raised");
-    test.under_load(|| test.assert_rollback_is_refused(cluster.queen(1)));
+    if release.level < FeatureLevel::LATEST.0 {
+        test.under_load(|| test.assert_rollback_is_refused(cluster.queen(1)));
+    } else {
+        test.under_load(|| test.replace(cluster.queen(1), &old));
+    }
 
     assert!(all_alive(&program));
     release_programs(&cluster);
@@ -215,7 +235,8 @@ impl Upgrade<'_> {
     /// Checks that `cluster upgrade` changes nothing while any queen runs the released binary.
     fn assert_upgrade_changes_nothing(&self) {
         let upgrade = self.cluster.antfarm(&["cluster", "upgrade"]);
-        if self.level > 1 && self.cluster.queens().iter().all(|queen| queen.binary() == self.old) {
+        let are_all_old = self.cluster.queens().iter().all(|queen| queen.binary() == self.old);
+        if self.level == FeatureLevel::LATEST.0 || (self.level > 1 && are_all_old) {
             assert!(upgrade.exits(0).stdout.contains(&format!("already at feature level {}", self.level)));
         } else {
             let stderr = upgrade.exits(4).stderr;

@@ -18,6 +18,7 @@ mod election_tests;
 mod silence;
 
 use std::collections::BTreeMap;
+use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -35,7 +36,7 @@ use crate::types::{Types, Vote};
 
 pub(crate) use cause::Campaigns;
 pub use cause::ElectionCause;
-use election::{Decision, Election, REPORT_INTERVAL, View};
+use election::{Decision, Election, MAX_DEFERRAL, REPORT_INTERVAL, View};
 use silence::Silence;
 
 /// The capacity of the queue of peers' failure reports. Dropping a report is harmless, because peers resend them.
@@ -175,7 +176,13 @@ impl Failover {
         self.election.set_latency(self.context.timing.latency().commit());
         let decision = self.election.evaluate(view, now);
         if let Decision::Campaign(reporters) = decision {
-            self.campaign(view, reporters).await;
+            // A first report now could only give a later candidate its quorum.
+            let has_reported = self.last_report.is_some_and(|(of, _)| of == view.vote);
+            tokio::select! {
+                biased;
+                () = self.campaign(view, reporters) => {}
+                never = self.repeat_report(view, members), if has_reported => match never {},
+            }
             return None;
         }
         let report_at = self.election.is_reporting(view.vote).then(|| self.report_if_due(view, members, now));
@@ -235,6 +242,15 @@ impl Failover {
         }
     }
 
+    /// Keeps the later candidates waiting.
+    async fn repeat_report(&self, view: &View, members: &BTreeMap<u64, RaftMember>) -> Infallible {
+        loop {
+            sleep(REPORT_INTERVAL / 2).await;
+            self.send_report(view, members);
+        }
+    }
+
+    /// Starts a campaign, and waits until this member's vote is durable, for at most `MAX_DEFERRAL`.
     async fn campaign(&self, view: &View, reporters: usize) {
         let former = view.vote.leader_id.voted_for;
         let (latency, silence) = (self.context.timing.latency(), self.context.timing.silence_timeouts());
@@ -253,7 +269,10 @@ impl Failover {
         }
         let request = TransferLeaderRequest::new(view.vote, self.member, view.last);
         match take_over(&self.context, &self.raft, request).await {
-            Ok(Ok(())) => {}
+            Ok(Ok(())) => {
+                let mut role = self.context.role.subscribe();
+                let _ = timeout(MAX_DEFERRAL, role.wait_for(|role| role.term() > view.vote.leader_id.term)).await;
+            }
             Ok(Err(error)) => tracing::info!(%error, "campaign abandoned"),
             Err(error) => tracing::debug!(%error, "consensus has stopped"),
         }

@@ -247,7 +247,7 @@ impl StoredMembershipV1 {
 mod tests {
     use super::*;
 
-    fn round_trip(payload: EntryPayload<Payload, u64, RaftMember>) -> Bytes {
+    fn round_trip(payload: EntryPayload<Payload, Membership>) -> Bytes {
         let entry = RaftEntry { log_id: log_id(3, 9), payload };
         let bytes = encode_entry(&entry);
         let again = decode_entry(9, &bytes).expect("it was just encoded");

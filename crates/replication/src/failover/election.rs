@@ -2,7 +2,8 @@
 //!
 //! A leader is considered failed once a quorum reports it. The member with the longest log campaigns at once, because
 //! every member of that quorum can vote for it; the lowest id breaks ties. In case that campaign fails, the other
-//! members each campaign once, at staggered times.
+//! members each campaign once, at staggered times. A candidate repeats its report until its vote is durable and it can
+//! request votes. The later candidates wait meanwhile, because they would split the vote.
 //!
 //! A member that has reported one leader reports a later leader only after having known that leader for `spacing`.
 //! Quorums intersect, so fast-failover elections are at least `spacing` apart, whichever member campaigns. A middlebox
@@ -15,6 +16,10 @@ use crate::types::{LogId, Vote};
 
 /// The delay between successive candidates. It is long enough for an election among live members.
 pub(super) const STAGGER: Duration = Duration::from_millis(40);
+
+/// How long a member waits for earlier candidates that keep reporting. Their disks may hang, or they may not receive
+/// enough reports.
+pub(super) const MAX_DEFERRAL: Duration = Duration::from_millis(300);
 
 /// The interval at which a failure report is resent, because a peer may not have known the leader when the first report
 /// arrived.
@@ -158,8 +163,10 @@ impl Election {
             return Decision::Wait;
         }
         let (_, since) = *self.quorum.get_or_insert((view.vote, now));
-        let before = members.iter().filter(|member| self.goes_before(**member, current[*member], view.last)).count();
-        let due = since + (STAGGER + self.latency) * u32::try_from(before).unwrap_or(u32::MAX);
+        let before = members.iter().filter(|member| self.goes_before(**member, current[*member], view.last));
+        let last_report_at = before.clone().map(|member| self.reports[member].at).max().unwrap_or(since);
+        let due = last_report_at.clamp(since, since + MAX_DEFERRAL)
+            + (STAGGER + self.latency) * u32::try_from(before.count()).unwrap_or(u32::MAX);
         if now < due {
             return Decision::RecheckAt(due);
         }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use proptest::prelude::*;
 
-use super::election::{Decision, Election, STAGGER, View};
+use super::election::{Decision, Election, MAX_DEFERRAL, STAGGER, View};
 use crate::types::{LogId, Vote, log_id};
 
 const SPACING: Duration = Duration::from_millis(300);
@@ -105,6 +105,20 @@ fn non_voters_neither_count_towards_the_quorum_nor_campaign() {
     learner.record_report(2, leader_vote(4), last(9), at(0));
     learner.record_report(3, leader_vote(4), last(9), at(0));
     assert_eq!(learner.evaluate(&view(leader_vote(4), 9, 3), at(0)), Decision::Wait);
+}
+
+#[test]
+fn a_member_waits_a_limited_time_for_an_earlier_candidate_that_keeps_reporting() {
+    let mut election = Election::new(3, SPACING);
+    election.record_dead_leader(leader_vote(4));
+    let mut report = |now| {
+        election.record_report(2, leader_vote(4), last(9), now);
+        election.evaluate(&view(leader_vote(4), 9, 3), now)
+    };
+    for now in [at(0), at(30), at(60), MAX_DEFERRAL] {
+        assert_eq!(report(now), Decision::RecheckAt(now + STAGGER));
+    }
+    assert_eq!(report(MAX_DEFERRAL + STAGGER), Decision::Campaign(2));
 }
 
 #[test]

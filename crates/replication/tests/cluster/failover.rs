@@ -57,6 +57,26 @@ async fn a_crashed_leader_of_five_voters_is_replaced_before_the_election_timeout
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_slow_sync_of_the_first_candidates_vote_does_not_split_the_vote() {
+    for members in [3, 5] {
+        let mut cluster = cluster_without_election_timeouts(members).await;
+        cluster.assert_converges(cluster.commit().await).await;
+        let (former, before) = cluster.leader().await;
+        let others = || (1..=members).filter(|id| *id != former);
+        for id in others() {
+            cluster.storages[&id].engine.hold(true);
+            // Each member then sends its report before it receives another.
+            cluster.switch.stall(&address(id), Duration::from_millis(10));
+        }
+        cluster.crash(former).await;
+        tokio::time::sleep(Duration::from_millis(250)).await;
+        others().for_each(|id| cluster.storages[&id].engine.hold(false));
+        assert_eq!(Some(next_leader(&cluster, former, before).await.0), others().next());
+        cluster.shutdown().await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_crashed_leader_triggers_a_fast_failover_even_if_it_restarts_before_it_is_probed() {
     let mut cluster = cluster_without_election_timeouts(3).await;
     let (former, before) = cluster.leader().await;

@@ -11,8 +11,20 @@ concurrency:
 
 jobs:
   checks:
+    name: ${{ matrix.steps }}
+    strategy:
+      fail-fast: false
+      matrix:
+        # The steps of .ci/run. Those in one job share a build.
+        steps:
+          - lint
+          - clippy
+          - first-run python dashboard
+          - tests unprivileged
+          - system
+          - simulation chaos
     runs-on: ubuntu-24.04
-    timeout-minutes: 120
+    timeout-minutes: 60
     # .ci/run needs root and Debian's packages; Ubuntu ships Chromium only as a snap.
     container:
       image: rust:1.95-bookworm
@@ -32,4 +44,14 @@ jobs:
         run: |
           rustup component add clippy rustfmt
           git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      - run: bash .ci/run
+      - uses: Swatinem/rust-cache@v2 # the registry and the compiled dependencies
+        with:
+          key: ${{ matrix.steps }}
+      - uses: actions/cache@v4
+        with:
+          path: |
+            ~/.cache/pip
+            ~/.npm
+            ~/micromamba/pkgs
+          key: tools-${{ matrix.steps }}-${{ hashFiles('.ci/common', '.ci/tools', 'python/requirements-dev.txt', 'dashboard/package-lock.json') }}
+      - run: bash .ci/run ${{ matrix.steps }}

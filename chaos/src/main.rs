@@ -139,10 +139,23 @@ fn core_seeds(seeds: Range<u64>) -> anyhow::Result<()> {
 
 #[cfg(test)]
 mod tests {
-    /// CI runs the tier as a test, so that it compiles this crate only once.
+    //! CI runs the quick tier as tests, so that it compiles this crate only once.
+
+    use super::*;
+
+    #[test]
+    fn the_quick_tier_of_the_core_finds_no_violation() -> anyhow::Result<()> {
+        core_seeds(0..QUICK_SEEDS)
+    }
+
+    #[test]
+    fn the_quick_tier_of_the_simulator_finds_no_violation() -> anyhow::Result<()> {
+        sim::quick()
+    }
+
     #[test]
     #[ignore = "needs root, /dev/fuse and an otherwise idle machine"]
-    fn the_quick_tier_finds_no_violation() -> anyhow::Result<()> {
-        super::quick()
+    fn the_quick_tier_of_real_processes_finds_no_violation() -> anyhow::Result<()> {
+        real::quick()
     }
 }

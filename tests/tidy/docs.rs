@@ -1,5 +1,8 @@
 //! Checks the documentation: required pages, links, and that CI runs the README's commands.
 
+use std::collections::BTreeSet;
+use std::process::Command;
+
 use crate::repository::{assert_no_violations, file, files, root};
 
 /// Required pages and files.
@@ -68,6 +71,35 @@ fn the_readme_starts_with_an_example_and_has_a_test_command() {
 #[test]
 fn ci_runs_the_test_command_of_the_readme() {
     assert!(file(".ci/run").text.contains("README.md"), ".ci/run takes its test command from the README");
+}
+
+#[test]
+fn the_full_ci_run_and_the_hosted_workflow_include_every_step() {
+    let script = &file(".ci/run").text;
+    let steps: Vec<&str> = script.lines().filter_map(|line| line.strip_prefix("check_")?.split('(').next()).collect();
+    let full_run = script
+        .lines()
+        .map(str::trim)
+        .filter_map(|line| line.strip_prefix("run_steps ").or_else(|| line.strip_prefix("finish check_")));
+    let hosted = file(".github/workflows/ci.yml").text.lines().filter_map(|line| line.strip_prefix("          - "));
+    for lines in [full_run.collect::<Vec<_>>(), hosted.collect()] {
+        let included: BTreeSet<String> = lines.join(" ").split(' ').map(|step| step.replace('-', "_")).collect();
+        assert_eq!(included, steps.iter().map(ToString::to_string).collect());
+    }
+}
+
+/// A dev-dependency that enables a feature of the binary's dependencies would make `cargo test` compile them again.
+#[test]
+fn the_test_command_reuses_the_build_of_the_first_command() {
+    let with_features = |edges| -> BTreeSet<String> {
+        let tree =
+            ["tree", "--frozen", "--workspace", "--color=never", "--prefix=none", "--format={p} {f}", "--edges", edges];
+        let output = Command::new(env!("CARGO")).args(tree).current_dir(root()).output().expect("Cargo runs");
+        assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+        String::from_utf8_lossy(&output.stdout).lines().map(|line| line.replace(" (*)", "")).collect()
+    };
+    let rebuilt = &with_features("normal,build") - &with_features("normal,build,dev");
+    assert_no_violations("tests build it with other features", rebuilt.into_iter());
 }
 
 #[test]

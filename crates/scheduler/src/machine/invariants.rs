@@ -12,13 +12,18 @@ use crate::state::{
     AttemptId, Core, Counts, GraphPhase, GraphRecord, Instance, InstanceId, InstanceState, ResultIndex, Stage,
 };
 
-/// A state with fewer instances and attempts than this is checked in full after every apply.
+/// A state with fewer instances and attempts than this is checked in full after every apply, in an optimized build.
 #[cfg(checked_state)]
 const SMALL: usize = 1_000;
 
 /// A state above `SMALL` is checked in full once per this many entries.
 #[cfg(checked_state)]
 const EVERY: u64 = 1_024;
+
+/// How many instances and attempts of a small state are checked per entry, on average. Without optimization, checking
+/// all of them would make a queen take seconds to replay a short log.
+#[cfg(checked_state)]
+const CHECKED_PER_ENTRY: usize = if cfg!(unoptimized) { 8 } else { SMALL };
 
 impl State {
     /// Checks every invariant. O(n log n).
@@ -54,7 +59,9 @@ impl State {
     #[cfg(checked_state)]
     pub(crate) fn check_after_apply(&self) {
         let instances: usize = self.core.graphs.values().map(|graph| graph.counts.total() as usize).sum();
-        if instances + self.index.open_attempts.total() < SMALL || self.core.applied.index.0.is_multiple_of(EVERY) {
+        let size = instances + self.index.open_attempts.total();
+        let period = if size < SMALL { (size / CHECKED_PER_ENTRY + 1) as u64 } else { EVERY };
+        if self.core.applied.index.0.is_multiple_of(period) {
             self.check();
         }
     }

@@ -99,7 +99,7 @@ fn the_test_command_reuses_the_build_of_the_first_command() {
         String::from_utf8_lossy(&output.stdout).lines().map(|line| line.replace(" (*)", "")).collect()
     };
     let rebuilt = &with_features("normal,build") - &with_features("normal,build,dev");
-    assert_no_violations("tests build it with other features", rebuilt.into_iter());
+    assert_no_violations("tests build it with other features", rebuilt);
 }
 
 #[test]

@@ -29,7 +29,7 @@ jobs:
     container:
       image: rust:1.95-bookworm
       # The tests create namespaces, cgroups and FUSE mounts, leave orphans to reap, and keep their files in /dev/shm.
-      options: --privileged --init --tmpfs /dev/shm:rw,exec,size=4g
+      options: --privileged --init --tmpfs /dev/shm:rw,exec,size=12g
     steps:
       - uses: actions/checkout@v5
         with:

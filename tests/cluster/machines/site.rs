@@ -27,8 +27,9 @@ pub(crate) const WORKSTATION: &str = "workstation";
 /// The hosts that run queens.
 pub(crate) const QUEENS: [&str; 3] = ["queen-1", "queen-2", "queen-3"];
 
-/// The time limit for one step of the deployment guide, in seconds.
-const STEP_SECONDS: &str = "120";
+/// The time limit for one step of the deployment guide, in seconds. Eight tests may each unpack the package on five
+/// hosts at the same time.
+const STEP_SECONDS: &str = "300";
 
 /// The time limit for an operation that takes only a few network round trips.
 pub(crate) const SHORT_TIMEOUT: Duration = Duration::from_secs(20);

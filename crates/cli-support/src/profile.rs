@@ -4,7 +4,7 @@ use crate::console::Console;
 
 /// The warning, if it applies to this build.
 pub fn warning() -> Option<&'static str> {
-    cfg!(unoptimized)
+    cfg!(dev_profile)
         .then_some("this build is not optimized; to measure or deploy, use `cargo install --locked --path crates/cli`")
 }
 

@@ -51,7 +51,9 @@ impl Cluster {
         let entry = Entry { epoch, wall: self.now.wall, elapsed: self.now.elapsed, commands };
         let entry = Entry::decode(&entry.encode()).expect("what was encoded decodes");
         let outcome = self.state.apply(position, &entry);
-        self.state.check();
+        if !cfg!(unoptimized) {
+            self.state.check(); // `apply` itself skips entries when the state is large
+        }
         outcome.answers
     }
 

@@ -11,10 +11,7 @@ pub const LOG_MONOTONIC: &str = "ANTFARM_LOG_MONOTONIC";
 /// The variable that selects the log format, `text` or `json`.
 pub const LOG_FORMAT: &str = "ANTFARM_LOG_FORMAT";
 
-/// If this variable is set, a forager logs [`STARTS_TARGET`] whatever `RUST_LOG` says. Unlike that, tasks do not inherit it.
+/// If this variable is set, a forager logs the start and end of each attempt whatever `RUST_LOG` says. Tasks do not
+/// inherit it.
 #[doc(hidden)]
 pub const LOG_STARTS: &str = "ANTFARM_LOG_STARTS";
-
-/// The target of a forager's records `EVENT INSTANCE#FENCE [NAME]`, one for each start and end of an attempt.
-#[doc(hidden)]
-pub const STARTS_TARGET: &str = "antfarm_starts";

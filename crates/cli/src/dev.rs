@@ -209,20 +209,21 @@ impl Dev {
         }
         let queens = Group::start(queen_specs.clone(), !self.no_restart, &supervision)?;
         let failover = self.kill_leader.then(|| Failover::new(&forager_specs, &supervision));
-        let variables = if self.kill_leader { starts::VARIABLES } else { &[] };
+        let variables = if failover.is_some() { starts::VARIABLES } else { &[] };
         let foragers = Group::start_with_env(forager_specs.clone(), !self.no_restart, variables, &supervision)?;
         let cluster = Cluster { layout, queens: &queen_specs, foragers: &forager_specs, pids: &supervision.pids };
-        if self.kill_leader {
+        let client = layout.client(global)?;
+        let leaders = if failover.is_some() {
             cluster.announce_briefly(console);
+            None
         } else {
             cluster.announce(console, self.exec.is_empty())?;
             console.info("Ctrl-C stops the cluster");
-        }
-        let client = layout.client(global)?;
-        let leaders = (!self.kill_leader).then(|| tokio::spawn(leader::announce(client.clone(), supervision.clone())));
+            Some(tokio::spawn(leader::announce(client.clone(), supervision.clone())))
+        };
         let work = async {
             exec::apply_tools(&client, tools, &queen_specs, console).await?;
-            if !tools.is_empty() && !self.kill_leader {
+            if !tools.is_empty() && failover.is_none() {
                 let names: Vec<&str> = tools.iter().map(|tool| tool.manifest.name.as_str()).collect();
                 console.info(&format!("tools: {}", names.join(", ")));
             }

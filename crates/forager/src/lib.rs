@@ -39,6 +39,8 @@ mod remove_tree;
 mod report;
 mod runner;
 mod session;
+#[doc(hidden)]
+pub mod start_log;
 mod status;
 mod stored_state;
 

@@ -51,7 +51,7 @@ fn the_reported_starts_match_the_tasks_own_ledger_in_a_secure_cluster_with_sled_
     scratch.write("g.yaml", &json!({"id": "g", "nodes": {"a": first, "b": second}}).to_string());
     scratch.write("h.yaml", "{id: h, nodes: {instant: {tool: echo}}}");
     let command = || dev(&scratch, &ports, "h.yaml --secure --engine sled --no-restart --json");
-    let silent = command().env("RUST_LOG", "off").env("ANTFARM_LOG_FORMAT", "json");
+    let silent = command().env("RUST_LOG", "off").env("ANTFARM_LOG_FORMAT", "text");
     let report = &run_past_kill(silent, &scratch).exits(0).json()["failover"];
     assert_eq!(std::fs::read(scratch.path("ledger")).expect("tasks ran").len(), 5);
     assert!(report["passed"] == true && report["tasks"] == 6 && report["starts"] == 6, "{report}");
@@ -79,7 +79,7 @@ fn a_task_that_moves_away_from_a_dead_forager_is_reported_as_started_twice() {
     scratch.write("g.yaml", &json!({"id": "g", "nodes": {"a": node}}).to_string());
     let running = dev(&scratch, &ports, "--no-restart").start();
     let has_task = |name: &&str| {
-        std::fs::read_to_string(scratch.path("farm").join(name).join("log")).is_ok_and(|log| log.contains(" g/a"))
+        std::fs::read_to_string(scratch.path("farm").join(name).join("log")).is_ok_and(|log| log.contains("g/a"))
     };
     wait_until("the first attempt", GRAPH_TIMEOUT, || {
         ensure!(scratch.path("once").exists() && running.stderr().contains("signal 9"), "{}", running.stderr());

@@ -62,17 +62,17 @@ impl Spec {
     }
 
     pub(super) fn start_with_env(&self, variables: Variables) -> anyhow::Result<Running> {
-        self.start_with(self.open_log()?, None, variables)
+        self.start_with(self.open_log()?, variables)
     }
 
     /// Like [`Spec::start_logging`], but the log goes into a pipe.
     pub fn start_piped(&self, filter: &str) -> anyhow::Result<Running> {
-        self.start_with(Stdio::piped(), Some(filter), &[])
+        self.start_with(Stdio::piped(), &timed_log(filter))
     }
 
     /// Like [`Spec::start`], but sets `RUST_LOG` to `filter` and makes the child log `CLOCK_MONOTONIC` timestamps.
     pub fn start_logging(&self, filter: &str) -> anyhow::Result<Running> {
-        self.start_with(self.open_log()?, Some(filter), &[])
+        self.start_with(self.open_log()?, &timed_log(filter))
     }
 
     fn open_log(&self) -> anyhow::Result<Stdio> {
@@ -80,7 +80,7 @@ impl Spec {
         Ok(log.with_context(|| format!("cannot open the log {}", self.log.display()))?.into())
     }
 
-    fn start_with(&self, log: Stdio, filter: Option<&str>, variables: Variables) -> anyhow::Result<Running> {
+    fn start_with(&self, log: Stdio, variables: &[(&str, &str)]) -> anyhow::Result<Running> {
         let program = self
             .binary
             .clone()
@@ -90,9 +90,6 @@ impl Spec {
         command.arg0("antfarm").args([self.role, "run", "--config"]).arg(&self.config).arg("--exit-with-parent");
         command.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(log).process_group(0).kill_on_drop(true);
         command.env_remove("ANTFARM_TOKEN").env_remove("NOTIFY_SOCKET").envs(variables.iter().copied());
-        if let Some(filter) = filter {
-            command.env("RUST_LOG", filter).env(logging::LOG_MONOTONIC, "1").env_remove(logging::LOG_FORMAT);
-        }
         command.envs(self.token.iter().map(|token| ("ANTFARM_TOKEN", token.expose())));
         let mut child = command.spawn().with_context(|| format!("cannot start {}", self.name))?;
         let pid = child.id().and_then(|id| Pid::from_raw(id.cast_signed())).context("a new child has a pid")?;
@@ -114,6 +111,11 @@ impl Spec {
         let last = &lines[lines.len().saturating_sub(LAST_LINES)..];
         last.iter().flat_map(|line| ["\n    ", line]).collect()
     }
+}
+
+/// The variables for a text log with `CLOCK_MONOTONIC` timestamps.
+fn timed_log(filter: &str) -> [(&str, &str); 3] {
+    [("RUST_LOG", filter), (logging::LOG_MONOTONIC, "1"), (logging::LOG_FORMAT, "text")]
 }
 
 impl Running {

@@ -3,8 +3,9 @@
 use std::io::{self, IsTerminal, Write};
 use std::os::unix::process::CommandExt;
 
-use antfarm_cli_support::logging::{LOG, LOG_FORMAT, LOG_MONOTONIC, LOG_STARTS, STARTS_TARGET};
+use antfarm_cli_support::logging::{LOG, LOG_FORMAT, LOG_MONOTONIC, LOG_STARTS};
 use antfarm_env::SystemClocks;
+use antfarm_forager::start_log;
 use anyhow::Context;
 use clap::{Args, ValueEnum};
 use tracing_subscriber::EnvFilter;
@@ -43,7 +44,7 @@ impl LogArgs {
     pub(crate) fn run(&self, daemon: impl FnOnce() -> anyhow::Result<Exit>) -> anyhow::Result<Exit> {
         let mut filter = EnvFilter::try_from_default_env().unwrap_or_else(|_| EnvFilter::new(LOG));
         if std::env::var_os(LOG_STARTS).is_some() {
-            filter = filter.add_directive(format!("{STARTS_TARGET}=trace").parse()?);
+            filter = filter.add_directive(format!("{}=trace", start_log::TARGET).parse()?);
         }
         let timer = Timer { is_monotonic: std::env::var_os(LOG_MONOTONIC).is_some() };
         // Ignore failed log writes, as on a full disk. Reporting the failure would write to standard error again, and

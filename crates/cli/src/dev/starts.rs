@@ -7,12 +7,13 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use antfarm_cli_support::local_cluster::child::{Spec, Variables};
-use antfarm_cli_support::logging::{LOG_FORMAT, LOG_MONOTONIC, LOG_STARTS, STARTS_TARGET};
+use antfarm_cli_support::logging::{LOG_FORMAT, LOG_MONOTONIC, LOG_STARTS};
+use antfarm_forager::start_log::{self, Event, Fields};
 use anyhow::Context;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
-/// Makes foragers log their starts as text, with times that are comparable between processes.
-pub(super) const VARIABLES: Variables = &[(LOG_STARTS, "1"), (LOG_MONOTONIC, "1"), (LOG_FORMAT, "text")];
+/// Makes foragers log their starts as JSON, with times that are comparable between processes.
+pub(super) const VARIABLES: Variables = &[(LOG_STARTS, "1"), (LOG_MONOTONIC, "1"), (LOG_FORMAT, "json")];
 
 /// The foragers' logs, each with the offset at which this run begins.
 pub(super) struct StartLogs(Vec<(PathBuf, u64)>);
@@ -44,6 +45,14 @@ struct Start {
     has_failed: bool,
 }
 
+/// A line of a forager's log.
+#[derive(Deserialize)]
+struct Record {
+    timestamp: String,
+    target: String,
+    fields: Fields,
+}
+
 impl StartLogs {
     pub(super) fn from_now(foragers: &[Spec]) -> Self {
         Self(foragers.iter().map(|spec| (spec.log.clone(), spec.log.metadata().map_or(0, |log| log.len()))).collect())
@@ -71,29 +80,19 @@ impl Starts {
 
     /// Returns `None` for a line that neither starts an attempt nor ends a started one.
     fn add(&mut self, forager: usize, line: &str) -> Option<()> {
-        let mut words = line.split_whitespace();
-        let at = Duration::from_micros(words.next()?.parse().ok()?);
-        words.next().filter(|level| *level == "TRACE")?;
-        words.find(|word| word.strip_suffix(':') == Some(STARTS_TARGET))?;
-        let (event, (instance, fence)) = (words.next()?, words.next()?.split_once('#')?);
-        let (fence, starts) = (fence.parse().ok()?, self.0.entry(instance.to_owned()).or_default());
-        if event == "started" {
-            starts.push(Start {
-                name: words.next()?.to_owned(),
-                forager,
-                fence,
-                at,
-                ended_at: None,
-                has_failed: false,
-            });
+        let record = serde_json::from_str::<Record>(line).ok().filter(|record| record.target == start_log::TARGET)?;
+        let at = Duration::from_micros(record.timestamp.parse().ok()?);
+        let Fields { event, instance, fence, name } = record.fields;
+        let starts = self.0.entry(instance).or_default();
+        if event == Event::Started {
+            starts.push(Start { name, forager, fence, at, ended_at: None, has_failed: false });
             return Some(());
         }
         let open = starts.iter().rposition(|it| (it.forager, it.fence, it.ended_at) == (forager, fence, None))?;
-        if event == "unstarted" {
-            // The keeper had no slot for the attempt, and never ran it.
+        if event == Event::Unstarted {
             starts.remove(open);
         } else {
-            (starts[open].ended_at, starts[open].has_failed) = (Some(at), event == "failed");
+            (starts[open].ended_at, starts[open].has_failed) = (Some(at), event == Event::Failed);
         }
         Some(())
     }
@@ -125,20 +124,25 @@ impl Start {
 mod tests {
     use super::*;
 
+    fn line(at: u64, event: &str, fence: u64) -> String {
+        let fields = serde_json::json!({"event": event, "instance": "1/0[0]", "fence": fence});
+        serde_json::json!({"timestamp": at.to_string(), "target": start_log::TARGET, "fields": fields}).to_string()
+    }
+
     #[test]
     fn a_second_start_is_a_retry_only_with_a_new_fence_and_after_a_failure() {
         // The first attempt has fence 1, and ends at time 20.
         for (end, second_at, fence, expected) in [
-            ("failed", 30, 2, (2, 1, 0)),
-            ("failed", 15, 2, (2, 0, 1)),
-            ("failed", 30, 1, (2, 0, 1)),
-            ("succeeded", 30, 2, (2, 0, 1)),
-            ("unstarted", 30, 2, (1, 0, 0)),
+            ("Failed", 30, 2, (2, 1, 0)),
+            ("Failed", 15, 2, (2, 0, 1)),
+            ("Failed", 30, 1, (2, 0, 1)),
+            ("Succeeded", 30, 2, (2, 0, 1)),
+            ("Unstarted", 30, 2, (1, 0, 0)),
         ] {
             let mut starts = Starts::default();
-            starts.add(0, &format!("{second_at} TRACE {STARTS_TARGET}: started g1/n0[0]#{fence} g/a"));
-            starts.add(1, &format!("10 TRACE {STARTS_TARGET}: started g1/n0[0]#1 g/a"));
-            starts.add(1, &format!("20 TRACE {STARTS_TARGET}: {end} g1/n0[0]#1"));
+            starts.add(0, &line(second_at, "Started", fence));
+            starts.add(1, &line(10, "Started", 1));
+            starts.add(1, &line(20, end, 1));
             let tally = starts.tally(Duration::MAX);
             assert_eq!((tally.starts, tally.retries, tally.started_twice.len()), expected, "{end} {second_at} {fence}");
         }

@@ -10,7 +10,6 @@ mod pipeline;
 mod prefetch;
 mod prefetch_offer;
 mod recorder;
-mod start_log;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -33,6 +32,7 @@ use crate::keeper::KeeperClient;
 use crate::process::ProcessMark;
 use crate::report::Report;
 use crate::runner::Runner;
+use crate::start_log;
 use allocations::Allocations;
 use announced::Announced;
 pub(crate) use lease::Lease;

@@ -82,6 +82,17 @@ def test_conditions_skip_branches_and_filter_items():
     assert graph.run().result([joined, branches, true]) == [[1, None, 1, None]] * 2 + [[None] * 7 + ["a", [0], 2]]
 
 
+def test_conditions_compare_integers_of_up_to_64_bits_exactly():
+    values = [2**63 - 1, 2**63, 2**64 - 1, -(2**63), {"hashes": [2**63]}]
+    with Graph("integers") as graph:
+        equal = [same.options(if_=same(value) == value)(1) for value in values]
+        neighbour = same.options(if_=same(2**63) == 2**63 + 1)(1)
+    assert graph.run().result([equal, neighbour]) == [[1] * len(values), None]
+    for value in (2**64, -(2**63) - 1):
+        with pytest.raises(GraphError, match="more than 64 bits"), Graph("too-large"):
+            same.options(if_=same(1) == value)(1)
+
+
 def test_sub_graphs_nest_and_use_outer_handles():
     with Graph("nested") as graph:
         ten, step = same(10), graph.param("step", 1)

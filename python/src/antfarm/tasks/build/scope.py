@@ -72,12 +72,24 @@ class Scope:
         if isinstance(value, Condition):
             return value.template.format(*map(self.expression, value.operands))
         if not isinstance(value, Handle):
-            plain = self.contents.value(value, "a value in if_", Encoder())
-            # Two braces occur only inside strings, where they could be taken for a parameter.
-            return json.dumps(plain, ensure_ascii=False).replace("{{", r"\u007b\u007b")
+            return literal(self.contents.value(value, "a value in if_", Encoder()))
         source = self.localize(value._source)
         if source.kind == "$failures":
             raise GraphError('a condition cannot read failures(); use when="failure"')
         variable = {"$ref": "results", "$param": "params", "$item": "item"}[source.kind]
         keys = (source.name, *source.path) if source.name else source.path
         return variable + "".join(f"[{self.expression(key)}]" for key in keys)
+
+
+def literal(value: Any) -> str:
+    """Writes a JSON value in CEL."""
+    if isinstance(value, list):
+        return f"[{', '.join(map(literal, value))}]"
+    if isinstance(value, dict):
+        return "{" + ", ".join(f"{literal(key)}: {literal(item)}" for key, item in value.items()) + "}"
+    if isinstance(value, int) and not -(2**63) <= value < 2**63:
+        if not 0 < value < 2**64:
+            raise GraphError("a condition cannot compare an integer of more than 64 bits; use a float or a string")
+        return f"{value}u"
+    # Two braces in a string could be taken for a parameter.
+    return json.dumps(value, ensure_ascii=False).replace("{{", r"\u007b\u007b")

@@ -33,7 +33,7 @@ pub(crate) struct Metrics {
 /// message from the leader.
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) struct Role {
-    vote: Option<Vote>,
+    pub(crate) vote: Option<Vote>,
     state: ServerState,
     /// The entries of the effective and the committed configuration.
     configurations: [Option<LogId>; 2],

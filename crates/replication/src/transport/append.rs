@@ -101,3 +101,43 @@ impl Appender {
         self.peers.call(self.target, &self.address, self.purpose, request, TRANSFER_TIMEOUT).await
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use antfarm_env::{Net, Peer};
+    use tokio::sync::{mpsc, watch};
+
+    use super::*;
+    use crate::transport::hello::{self, Accepted};
+    use crate::transport::outbound::tests::{ToPeer, context};
+
+    #[tokio::test(start_paused = true)]
+    async fn a_leader_repeats_an_unanswered_heartbeat_only_until_it_sees_a_higher_term() {
+        let (streams, mut accepted) = mpsc::unbounded_channel();
+        let net = Net::new(ToPeer(streams));
+        let (own, peer, vote) = (context(1, net.clone()), context(2, net), Vote::new_committed(7, 1));
+        own.role.send_modify(|role| role.vote = Some(vote));
+        let mut appender = Appender {
+            context: own.clone(),
+            peers: Arc::new(Peers::new(own.clone(), watch::Sender::default().subscribe())),
+            gate: Gate::new(own.clone(), watch::Sender::new(false).subscribe()),
+            target: RaftId(2),
+            address: "peer".to_owned(),
+            purpose: Purpose::Heartbeat,
+            missing_from: 0,
+        };
+        let follower = async {
+            let stream = accepted.recv().await.expect("it connects");
+            let received = hello::receive(stream, &Peer::plaintext(String::new()), &peer).await;
+            let Ok(Accepted::Peer(_, _, mut connection)) = received else { panic!("the handshake failed") };
+            connection.reader.next().await.expect("the heartbeat");
+            connection.reader.next().await.expect("its repetition");
+            own.role.send_modify(|role| role.vote = Some(Vote::new(8, 3)));
+            assert!(timeout(3 * own.timing.heartbeat, connection.reader.next()).await.is_err(), "it still sends");
+        };
+        let heartbeat =
+            AppendV1 { vote: vote.into(), previous: None, committed: None, first_index: 0, entries: Vec::new() };
+        let (response, ()) = tokio::join!(appender.send(heartbeat, None), follower);
+        assert_eq!(response, Err(CallError::Deposed));
+    }
+}

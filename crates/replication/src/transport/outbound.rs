@@ -284,7 +284,7 @@ impl ConnectionTask {
 }
 
 #[cfg(test)]
-mod tests {
+pub(super) mod tests {
     use std::future::Future;
     use std::pin::Pin;
 
@@ -305,7 +305,7 @@ mod tests {
     use crate::types::Vote;
 
     /// A network that routes every connection to one peer.
-    struct ToPeer(mpsc::UnboundedSender<Stream>);
+    pub(crate) struct ToPeer(pub(crate) mpsc::UnboundedSender<Stream>);
 
     impl Network for ToPeer {
         fn connect<'a>(&'a self, _: &'a str) -> Pin<Box<dyn Future<Output = io::Result<Stream>> + Send + 'a>> {
@@ -322,7 +322,7 @@ mod tests {
         }
     }
 
-    fn context(member: u64, net: Net) -> Arc<Context> {
+    pub(crate) fn context(member: u64, net: Net) -> Arc<Context> {
         let (env, removed) = (Env::new(SystemEnvironment::current()), Removed::default());
         let cluster = Name::new("ants").expect("it is a name");
         let config = crate::ReplicaConfig::new(cluster.clone(), RaftId(member).member(), String::new(), [].into());

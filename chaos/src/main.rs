@@ -124,7 +124,7 @@ fn core_seeds(seeds: Range<u64>) -> anyhow::Result<()> {
         match core::run(seed) {
             Ok(summary) => total.add(&summary),
             Err(violation) => {
-                bail!("seed {seed}: {violation}\nreplay: cargo run -p chaos -- core --from {seed} --seeds 1")
+                bail!("seed {seed}: {violation}\nreplay: cargo run --release -p chaos -- core --from {seed} --seeds 1")
             }
         }
     }

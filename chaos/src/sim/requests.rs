@@ -53,7 +53,7 @@ pub(crate) fn run_seed(seed: u64) -> Result<(), Violation> {
 pub(crate) fn run_seeds(seeds: Range<u64>) -> anyhow::Result<()> {
     let mut changes = Vec::new();
     for seed in seeds.clone() {
-        let replay = format!("replay: cargo run -p chaos -- requests --from {seed} --seeds 1");
+        let replay = format!("replay: cargo run --release -p chaos -- requests --from {seed} --seeds 1");
         let histories = check(seed).map_err(|violation| anyhow!("seed {seed}: {violation}\n{replay}"))?;
         changes.extend(histories.into_values().flatten().filter_map(|call| match call.action {
             Action::Change(change, outcome) => Some((change.operation, outcome)),

@@ -70,7 +70,9 @@ fn the_readme_starts_with_an_example_and_has_a_test_command() {
 
 #[test]
 fn ci_runs_the_test_command_of_the_readme() {
-    assert!(file(".ci/run").text.contains("README.md"), ".ci/run takes its test command from the README");
+    let common = &file(".ci/common").text;
+    assert!(common.lines().any(|line| line.starts_with("test_command=") && line.contains("README.md")));
+    assert!(file(".ci/run").text.contains(r#"bash -c "$test_command" "#));
 }
 
 #[test]

@@ -10,8 +10,10 @@ use toml::Table;
 const SKIPPED: [&str; 5] = ["target", ".git", ".venv", "node_modules", "test-results"];
 
 /// The extensions of text files.
-const TEXT: [&str; 15] =
-    ["rs", "toml", "md", "yaml", "yml", "sh", "json", "html", "txt", "service", "run", "ts", "tsx", "css", "py"];
+const TEXT: [&str; 16] = [
+    "rs", "toml", "md", "yaml", "yml", "sh", "json", "html", "txt", "service", "run", "common", "ts", "tsx", "css",
+    "py",
+];
 
 /// A text file.
 pub(crate) struct File {

@@ -18,6 +18,8 @@ const TERMINAL_INTERVAL: Duration = Duration::from_millis(100);
 /// The minimum interval between progress lines when standard error is not a terminal.
 const PLAIN_INTERVAL: Duration = Duration::from_secs(2);
 
+const MIN_COLUMNS_FOR_BAR: usize = 100;
+
 /// A command's output streams. Clones share their state.
 #[derive(Clone)]
 pub struct Console(Arc<Settings>);
@@ -55,6 +57,18 @@ impl Console {
     /// Whether standard error is a terminal, where progress is updated in place.
     pub fn is_terminal(&self) -> bool {
         self.0.is_terminal
+    }
+
+    /// Whether a progress line has room for a bar before its text.
+    #[doc(hidden)]
+    pub fn shows_bar(&self) -> bool {
+        self.0.is_terminal && self.columns().is_none_or(|columns| columns >= MIN_COLUMNS_FOR_BAR)
+    }
+
+    /// The width of standard error, if that is a terminal that reports one.
+    fn columns(&self) -> Option<usize> {
+        let size = self.0.is_terminal.then(|| rustix::termios::tcgetwinsize(io::stderr()))?.ok()?;
+        (size.ws_col > 0).then_some(size.ws_col.into())
     }
 
     /// Prints a command's result: `value` as one line of JSON with `--json`, and otherwise the output of `text`.
@@ -146,7 +160,8 @@ impl Console {
 
     /// Shows progress: in place on a terminal, and otherwise as a new line.
     pub fn progress(&self, line: &str) {
-        let line = escape::line(line);
+        // A line that wraps cannot be overwritten.
+        let line: String = escape::line(line).chars().take(self.columns().unwrap_or(usize::MAX) - 1).collect();
         let mut progress = self.lock_progress();
         if self.0.quiet || *progress == line {
             return;

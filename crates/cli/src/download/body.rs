@@ -101,7 +101,7 @@ impl<'c> Meter<'c> {
         self.done += bytes as u64;
         if self.drawn_at.elapsed() >= self.console.progress_every() {
             self.drawn_at = Instant::now();
-            self.console.progress(&self.line(self.console.is_terminal()));
+            self.console.progress(&self.line(self.console.shows_bar()));
         }
     }
 

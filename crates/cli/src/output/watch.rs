@@ -52,7 +52,7 @@ pub(crate) async fn watch_updates(
         tokio::select! {
             biased; // poll the redraw first, so that a flood of updates cannot starve it
             () = at(draw_at) => {
-                console.progress(&line(watch.graph(), watch.flow(), console.is_terminal()));
+                console.progress(&line(watch.graph(), watch.flow(), console.shows_bar()));
                 (draw_at, drawn_at) = (None, Instant::now());
             }
             seen = watch.next() => {

@@ -105,7 +105,7 @@ pub(crate) struct Dev {
     /// Submit these graphs, wait for them, print a summary and stop
     #[arg(long, value_name = "FILE", num_args = 1..)]
     exec: Vec<PathBuf>,
-    /// With --exec, kill the leader when half of the tasks have ended, and check that no task starts twice
+    /// With --exec, kill the leader while tasks run, and check that no task starts twice
     #[arg(long, requires = "exec")]
     kill_leader: bool,
     /// With --exec, save the outputs of each node in DIR/GRAPH/NODE
@@ -158,6 +158,7 @@ impl Dev {
             scheduling,
             ..Layout::default()
         };
+        let _ports = layout.reserve_ports()?;
         layout.check()?;
         profile::warn(console);
         daemon::block_on(self.run_cluster(&layout, &tools, (submissions, backup), global, console))

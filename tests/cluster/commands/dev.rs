@@ -3,7 +3,7 @@
 use std::net::TcpListener;
 use std::path::{Path, PathBuf};
 
-use antfarm_testkit::{Command, Http, Ports, Scratch, is_alive, processes_in, sentries_of, wait_until};
+use antfarm_testkit::{Command, Http, Ports, Scratch, Turn, is_alive, processes_in, sentries_of, wait_until};
 use anyhow::{Context, ensure};
 
 use crate::support::dev_cluster::Dev;
@@ -174,4 +174,40 @@ fn dev_refuses_a_tool_whose_program_is_missing_or_not_executable() {
     let refused = Command::antfarm(["dev", "--tools", tools.to_str().expect("UTF-8")]).run().exits(2);
     assert!(refused.stderr.contains("tools.a.command: no-such-program was not found in PATH"), "{}", refused.stderr);
     assert!(refused.stderr.contains(&format!("chmod +x {}", program.display())), "{}", refused.stderr);
+}
+
+#[test]
+fn the_ports_of_a_dev_cluster_are_refused_even_while_its_queens_do_not_listen() {
+    let (_turn, ports) = (Turn::take(), Ports::take());
+    let line = format!("dev --queens 1 --foragers 0 --no-restart --base-port {}", ports.base());
+    let [one, other] = [Scratch::new(), Scratch::new()];
+    let dev =
+        |scratch: &Scratch| Command::antfarm(line.split(' ').chain(["--dir", "farm"])).in_folder(scratch.folder());
+    let first = dev(&one).start();
+    let wait_for = |text: &str| {
+        wait_until(text, SHORT_TIMEOUT, || first.stderr().contains(text).then_some(()).context(first.stderr()));
+    };
+    wait_for("ready");
+    antfarm_testkit::kill(antfarm_testkit::child_processes(first.pid())[0].0);
+    wait_for("signal 9");
+    let refused = dev(&other).run().exits(2).stderr;
+    assert!(refused.contains("another `antfarm dev`"), "{refused}");
+}
+
+#[test]
+#[ignore = "needs `script` from util-linux"]
+fn progress_never_wraps_on_a_narrow_terminal() {
+    let (_turn, ports, scratch) = (Turn::take(), Ports::take(), Scratch::new());
+    scratch.write("g.yaml", "{id: a-graph-with-a-long-name, nodes: {a: {run: sleep 1}}}");
+    let line =
+        format!("stty cols 40; \"$BINARY\" dev --queens 1 --allow-shell --exec g.yaml --base-port {}", ports.base());
+    let mut script = std::process::Command::new("script");
+    script
+        .args(["--quiet", "--command", &line, "/dev/null"])
+        .env("BINARY", antfarm_testkit::binary())
+        .env("SHELL", "/bin/sh");
+    let screen =
+        String::from_utf8(script.current_dir(scratch.folder()).output().expect("it runs").stdout).expect("UTF-8");
+    let overwritten = screen.split("\r\x1b[K").filter_map(|text| text.rsplit('\n').next());
+    assert_eq!(overwritten.map(str::len).max(), Some(39), "{screen:?}");
 }

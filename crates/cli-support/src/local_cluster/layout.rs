@@ -1,10 +1,13 @@
 //! The addresses, directories and configurations of a local cluster.
 
+use std::collections::BTreeSet;
 use std::fs;
 use std::io;
 use std::net::TcpListener;
 use std::ops::Range;
+use std::os::linux::net::SocketAddrExt;
 use std::os::unix::fs::DirBuilderExt;
+use std::os::unix::net::{SocketAddr, UnixListener};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -189,12 +192,25 @@ impl Layout {
     /// and number of queens.
     pub fn check(&self) -> anyhow::Result<()> {
         self.check_folder()?;
-        for queen in 1..=self.queens {
-            for address in [self.http(queen), self.raft(queen), self.raft_listen(queen)] {
-                TcpListener::bind(&address).map_err(|error| self.in_use(&address, &error))?;
-            }
+        for address in self.addresses() {
+            TcpListener::bind(&address).map_err(|error| self.in_use(&address, &error))?;
         }
         Ok(())
+    }
+
+    /// Keeps other callers from these ports until the result is dropped. [`Layout::check`] cannot see a cluster whose
+    /// queens do not listen yet. Like a port, an abstract socket belongs to a network namespace and ends with its process.
+    #[doc(hidden)]
+    pub fn reserve_ports(&self) -> anyhow::Result<Vec<UnixListener>> {
+        let reserve = |address: String| {
+            let name = SocketAddr::from_abstract_name(format!("antfarm-dev/{address}"));
+            name.and_then(|name| UnixListener::bind_addr(&name)).map_err(|error| self.in_use(&address, &error))
+        };
+        self.addresses().into_iter().map(reserve).collect()
+    }
+
+    fn addresses(&self) -> BTreeSet<String> {
+        (1..=self.queens).flat_map(|queen| [self.http(queen), self.raft(queen), self.raft_listen(queen)]).collect()
     }
 
     fn check_folder(&self) -> anyhow::Result<()> {

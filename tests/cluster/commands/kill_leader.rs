@@ -61,6 +61,23 @@ fn the_reported_starts_match_the_tasks_own_ledger_in_a_secure_cluster_with_sled_
 
     let again = &command().run().exits(1).json()["failover"];
     assert!(again["kill"].is_null() && again["starts"] == 0, "the graphs had finished: {again}");
+    let Finished { stdout, stderr, .. } = dev(&scratch, &ports, "").run().exits(1);
+    assert!(stdout.contains("no task ran") && stderr.contains("add --unique"), "{stdout}{stderr}");
+}
+
+#[test]
+fn the_leader_is_killed_during_a_program_even_if_most_nodes_run_none() {
+    let steps = json!({"a": {"run": "true"}, "b": {"run": AWAIT_KILL, "after": ["a"]}});
+    let handlers = json!({"run": "true", "after": ["a"], "when": "failure", "array": {"count": 9}});
+    for nodes in [
+        json!({"each": {"array": {"count": 3}, "graph": {"nodes": steps}}}),
+        json!({"a": {"run": AWAIT_KILL}, "alerts": handlers}),
+    ] {
+        let (_turn, ports, scratch) = (Turn::exclusive(), Ports::take(), Scratch::new());
+        scratch.write("g.yaml", &json!({"id": "g", "nodes": nodes}).to_string());
+        let stdout = run_past_kill(dev(&scratch, &ports, ""), &scratch).exits(0).stdout;
+        assert!(stdout.contains("no task started twice"), "{stdout}");
+    }
 }
 
 #[test]

@@ -18,6 +18,7 @@ use crate::input::graph_file::Submission;
 use crate::input::tools_file::Tool;
 use crate::output::outcome::{self, Finished};
 use crate::output::watch;
+use crate::output::words::count;
 use crate::pages;
 use crate::table::shortened;
 
@@ -91,6 +92,9 @@ pub(super) async fn run(
         // The cluster's warnings would include foragers that have only not connected yet.
         submission.warn(&[], console);
         console.info(&submission.confirmation(&answer));
+        if !answer.new && answer.graph.finished_at.is_some() {
+            console.hint("  to run all of it again under a new id, add --unique");
+        }
         submitted.push(answer);
     }
     let kill = async {
@@ -163,11 +167,10 @@ impl Summary {
     fn text(&self) -> String {
         let mut text = outcome::summary(&self.finished);
         if let Some(attempts) = self.attempts {
-            let rate = outcome::seconds(&self.finished.graph).filter(|seconds| *seconds > 0.0);
-            let rate = rate.map_or(String::new(), |seconds| {
-                format!(", {:.0} nodes/s", f64::from(self.finished.graph.nodes.succeeded) / seconds)
-            });
-            let _ = writeln!(text, "  {attempts} attempts{rate}"); // cannot fail
+            let seconds = outcome::seconds(&self.finished.graph).filter(|seconds| *seconds > 0.0);
+            let rate = seconds.map(|seconds| f64::from(self.finished.graph.nodes.succeeded) / seconds);
+            let rate = rate.filter(|rate| *rate >= 1.0).map_or(String::new(), |rate| format!(", {rate:.0} nodes/s"));
+            let _ = writeln!(text, "  {}{rate}", count(attempts, "attempt")); // cannot fail
         }
         for (node, result) in &self.results {
             let _ = writeln!(text, "  {node}: {}", escape::indented(&shortened(result, MAX_RESULT_CHARS))); // cannot fail

@@ -22,6 +22,9 @@ use crate::output::words::{count, listed};
 const TIMEOUT: Duration = Duration::from_secs(30);
 const POLL_INTERVAL: Duration = Duration::from_millis(25);
 
+/// The leader is killed early if tasks run for this long without a change. The later tasks may be brief, or never run.
+const QUIET_TIME: Duration = Duration::from_secs(1);
+
 /// The maximum number of tasks that a message names.
 const MAX_NAMED: usize = 5;
 
@@ -99,7 +102,7 @@ impl Failover {
         let (old, pid) = until("no leader", async || with_pid(leader().await?)).await?;
         console.info(&format!(
             "{ended} of {} ended, {running} running: killing queen-{}, the leader of epoch {}",
-            count(total, "task"),
+            count(total, "node"),
             old.id,
             old.epoch
         ));
@@ -141,7 +144,10 @@ async fn midway(mut watches: Vec<GraphWatch>) -> anyhow::Result<Option<Progress>
         if progress.is_midway() {
             return Ok(Some(progress));
         }
-        select_all(updates).await.0?;
+        tokio::select! {
+            (update, ..) = select_all(updates) => update?,
+            () = sleep(QUIET_TIME), if progress.running > 0 => return Ok(Some(progress)),
+        };
     }
 }
 
@@ -162,8 +168,8 @@ impl Progress {
             // Instant tools are never seen running.
             return assigned > 0 && ended > total / 2;
         }
-        // If all remaining tasks run, they may also end together.
-        ended >= total / 2 || ended + running == total
+        // Waiting for half to end could miss the last programs: the total includes sub-graphs and handlers.
+        ended + running >= total / 2
     }
 }
 
@@ -175,10 +181,8 @@ impl fmt::Display for Verdict {
             writeln!(f, "queen-{id} took over in epoch {epoch}; {ended} ended after the kill")?;
         }
         if ended_after_kill == 0 {
-            writeln!(
-                f,
-                "no failover was tested: the tasks ended before the leader could be killed; use a longer graph"
-            )?;
+            let cause = if tasks == 0 { "no task ran" } else { "the tasks ended before the leader could be killed" };
+            writeln!(f, "no failover was tested: {cause}")?;
         }
         let evidence = format!("the foragers logged {} of {}", count(starts, "start"), count(tasks, "task"));
         if !started_twice.is_empty() {

@@ -170,6 +170,16 @@ impl Submission {
         if answer.graph.finished_at.is_none() {
             return format!("{id} was submitted before; the existing graph continues");
         }
+        let state = crate::output::words::state_phrase(&answer.graph.state);
+        format!("{id} was submitted before and {state}: nothing runs again")
+    }
+
+    /// A further line for the confirmation of a graph that had already finished: how to run it again on that cluster.
+    pub(crate) fn rerun_advice(&self, answer: &Submitted) -> String {
+        if answer.new || answer.graph.finished_at.is_none() {
+            return String::new();
+        }
+        let id = self.graph.id.as_str();
         let (state, next) = (&answer.graph.state, hints::next_id(id));
         let file = if self.file == source::STANDARD_INPUT { "-" } else { &self.file };
         let advice = if state == "succeeded" {
@@ -178,10 +188,7 @@ impl Submission {
         } else {
             format!("retry it:     antfarm graph retry {id} (a new id would repeat what has succeeded)")
         };
-        format!(
-            "{id} was submitted before and {}: nothing runs again\n  {advice}",
-            crate::output::words::state_phrase(state)
-        )
+        format!("\n  {advice}")
     }
 
     /// Validates a graph and builds the request body. The body has parameters and aliases already expanded, so the

@@ -11,6 +11,7 @@ use anyhow::Context;
 use serde::Serialize;
 
 use crate::escape;
+use crate::table::shortened;
 
 /// The minimum interval between progress updates on a terminal.
 const TERMINAL_INTERVAL: Duration = Duration::from_millis(100);
@@ -161,7 +162,7 @@ impl Console {
     /// Shows progress: in place on a terminal, and otherwise as a new line.
     pub fn progress(&self, line: &str) {
         // A line that wraps cannot be overwritten.
-        let line: String = escape::line(line).chars().take(self.columns().unwrap_or(usize::MAX) - 1).collect();
+        let line = shortened(&escape::line(line), self.columns().unwrap_or(usize::MAX) - 1);
         let mut progress = self.lock_progress();
         if self.0.quiet || *progress == line {
             return;

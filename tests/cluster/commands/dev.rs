@@ -209,5 +209,6 @@ fn progress_never_wraps_on_a_narrow_terminal() {
     let screen =
         String::from_utf8(script.current_dir(scratch.folder()).output().expect("it runs").stdout).expect("UTF-8");
     let overwritten = screen.split("\r\x1b[K").filter_map(|text| text.rsplit('\n').next());
-    assert_eq!(overwritten.map(str::len).max(), Some(39), "{screen:?}");
+    assert_eq!(overwritten.map(|line| line.chars().count()).max(), Some(39), "{screen:?}");
+    assert!(screen.contains('…'), "{screen:?}");
 }

@@ -62,7 +62,7 @@ fn the_reported_starts_match_the_tasks_own_ledger_in_a_secure_cluster_with_sled_
     let again = &command().run().exits(1).json()["failover"];
     assert!(again["kill"].is_null() && again["starts"] == 0, "the graphs had finished: {again}");
     let Finished { stdout, stderr, .. } = dev(&scratch, &ports, "").run().exits(1);
-    assert!(stdout.contains("no task ran") && stderr.contains("add --unique"), "{stdout}{stderr}");
+    assert!(stdout.contains("no task ran") && stderr.contains("add --unique (that repeats"), "{stdout}{stderr}");
 }
 
 #[test]
@@ -96,7 +96,8 @@ fn a_task_that_moves_away_from_a_dead_forager_is_reported_as_started_twice() {
     scratch.write("g.yaml", &json!({"id": "g", "nodes": {"a": node}}).to_string());
     let running = dev(&scratch, &ports, "--no-restart").start();
     let has_task = |name: &&str| {
-        std::fs::read_to_string(scratch.path("farm").join(name).join("log")).is_ok_and(|log| log.contains("g/a"))
+        std::fs::read_to_string(scratch.path("farm").join(name).join("log"))
+            .is_ok_and(|log| log.contains(r#""name":"g/a""#))
     };
     wait_until("the first attempt", GRAPH_TIMEOUT, || {
         ensure!(scratch.path("once").exists() && running.stderr().contains("signal 9"), "{}", running.stderr());

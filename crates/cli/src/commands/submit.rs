@@ -123,7 +123,7 @@ impl Submit {
         let answer = submission.send(client).await?;
         let warnings = submission.warn(&answer.graph.warnings, console);
         let (id, nodes) = (submission.graph.id.to_string(), submission.graph.nodes.len());
-        let text = submission.confirmation(&answer) + &submission.rerun_advice(&answer);
+        let text = submission.confirmation(&answer, &submission.rerun_advice(&answer.graph.state));
         if self.wait || console.json() {
             console.info(&text);
         } else {

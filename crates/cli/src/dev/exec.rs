@@ -38,6 +38,9 @@ const DEBUGGING_HINT: &str = "\
   to debug: start the same cluster without --exec, submit the graph from another terminal, and run
   `antfarm node explain GRAPH/NODE` and `antfarm node logs GRAPH/NODE`";
 
+/// The advice for a graph that had already finished in the cluster of `--dir`.
+const RERUN_HINT: &str = "to run it under a new id, add --unique (that repeats what has succeeded)";
+
 /// Attempts are counted only for graphs with at most this many instances.
 const MAX_COUNTED: u32 = 20_000;
 
@@ -91,10 +94,7 @@ pub(super) async fn run(
         let answer = submission.send(client).await?;
         // The cluster's warnings would include foragers that have only not connected yet.
         submission.warn(&[], console);
-        console.info(&submission.confirmation(&answer));
-        if !answer.new && answer.graph.finished_at.is_some() {
-            console.hint("  to run all of it again under a new id, add --unique");
-        }
+        console.info(&submission.confirmation(&answer, RERUN_HINT));
         submitted.push(answer);
     }
     let kill = async {

@@ -160,8 +160,8 @@ impl Submission {
         )
     }
 
-    /// The message that confirms the submission.
-    pub(crate) fn confirmation(&self, answer: &Submitted) -> String {
+    /// The message that confirms the submission. If the graph had already finished, `advice` says how to run it again.
+    pub(crate) fn confirmation(&self, answer: &Submitted, advice: &str) -> String {
         let id = self.graph.id.as_str();
         if answer.new {
             let bundle = self.bundle.as_ref().map(|bundle| format!(", with {}", bundle.summary()));
@@ -171,24 +171,20 @@ impl Submission {
             return format!("{id} was submitted before; the existing graph continues");
         }
         let state = crate::output::words::state_phrase(&answer.graph.state);
-        format!("{id} was submitted before and {state}: nothing runs again")
+        format!("{id} was submitted before and {state}: nothing runs again\n  {advice}")
     }
 
-    /// A further line for the confirmation of a graph that had already finished: how to run it again on that cluster.
-    pub(crate) fn rerun_advice(&self, answer: &Submitted) -> String {
-        if answer.new || answer.graph.finished_at.is_none() {
-            return String::new();
-        }
+    /// How to run the graph again on a cluster where it has finished in this state.
+    pub(crate) fn rerun_advice(&self, state: &str) -> String {
         let id = self.graph.id.as_str();
-        let (state, next) = (&answer.graph.state, hints::next_id(id));
+        let next = hints::next_id(id);
         let file = if self.file == source::STANDARD_INPUT { "-" } else { &self.file };
-        let advice = if state == "succeeded" {
+        if state == "succeeded" {
             let params = if self.options.params.is_empty() { "" } else { " (with the same --param options)" };
             format!("run it again: antfarm submit --id {next} {file}{params}")
         } else {
             format!("retry it:     antfarm graph retry {id} (a new id would repeat what has succeeded)")
-        };
-        format!("\n  {advice}")
+        }
     }
 
     /// Validates a graph and builds the request body. The body has parameters and aliases already expanded, so the

@@ -7,7 +7,7 @@ use antfarm_cli_support::Global;
 use antfarm_cli_support::Tool;
 use antfarm_cli_support::connection;
 use antfarm_cli_support::local_cluster::child::{Running, Spec};
-use antfarm_cli_support::local_cluster::layout::{Layout, Scheduling};
+use antfarm_cli_support::local_cluster::layout::{Layout, Reservation, Scheduling};
 use antfarm_cli_support::logging::LOG;
 use antfarm_client::views::{ClusterView, ForagerView};
 use antfarm_client::{Client, Page};
@@ -41,6 +41,7 @@ pub(super) struct Cluster {
     ledgers: PathBuf,
     // The directory with the processes' files. It is the last field, so it is removed after the processes are killed.
     folder: TempDir,
+    _ports: Reservation,
 }
 
 /// The Antfarm build to measure, and the command-line options for connecting to it.
@@ -101,7 +102,7 @@ impl Cluster {
             scheduling: Scheduling { order, ..Scheduling::default() },
             ..Layout::default()
         };
-        let layout = layout.on_free_ports(&env)?;
+        let (layout, ports) = layout.on_reserved_ports(&env)?;
         let relays = if let Some(round_trip) = relayed {
             let ports = (1..=queens).map(|queen| (layout.raft(queen), layout.raft_listen(queen)));
             Some(Relays::start(&ports.collect::<Vec<_>>(), round_trip / 2).await?)
@@ -126,7 +127,18 @@ impl Cluster {
             Ok((spec, running))
         });
         let foragers = foragers.collect::<anyhow::Result<_>>()?;
-        Ok(Self { client: layout.client(global)?, env, sightings, each, queens, foragers, relays, ledgers, folder })
+        Ok(Self {
+            client: layout.client(global)?,
+            env,
+            sightings,
+            each,
+            queens,
+            foragers,
+            relays,
+            ledgers,
+            folder,
+            _ports: ports,
+        })
     }
 
     /// A client that connects only to the queen with this member id.

@@ -27,6 +27,7 @@ use antfarm_model::{DEFAULT_BUNDLE_BYTES, Name, Resources};
 use anyhow::Context;
 use clap::Args;
 use tempfile::TempDir;
+use tokio::task::JoinSet;
 
 use crate::cli::Global;
 use crate::commands::cluster::restore::LoadedBackup;
@@ -159,7 +160,6 @@ impl Dev {
             ..Layout::default()
         };
         let _ports = layout.reserve_ports()?;
-        layout.check()?;
         profile::warn(console);
         daemon::block_on(self.run_cluster(&layout, &tools, (submissions, backup), global, console))
     }
@@ -209,25 +209,27 @@ impl Dev {
             Box::pin(backup.restore_local(&queen_specs[0].config, console)).await?;
         }
         let queens = Group::start(queen_specs.clone(), !self.no_restart, &supervision)?;
-        let failover = self.kill_leader.then(|| Failover::new(&forager_specs, &supervision));
-        let variables = if failover.is_some() { starts::VARIABLES } else { &[] };
+        let (failover, variables) = if self.kill_leader {
+            (Some(Failover::new(&forager_specs, &supervision)), starts::VARIABLES)
+        } else {
+            (None, &[][..])
+        };
         let foragers = Group::start_with_env(forager_specs.clone(), !self.no_restart, variables, &supervision)?;
         let cluster = Cluster { layout, queens: &queen_specs, foragers: &forager_specs, pids: &supervision.pids };
         let client = layout.client(global)?;
-        let leaders = if failover.is_some() {
+        let mut announcer = JoinSet::new();
+        let tools_to_list = if self.kill_leader {
             cluster.announce_briefly(console);
-            None
+            &[]
         } else {
             cluster.announce(console, self.exec.is_empty())?;
             console.info("Ctrl-C stops the cluster");
-            Some(tokio::spawn(leader::announce(client.clone(), supervision.clone())))
+            announcer.spawn(leader::announce(client.clone(), supervision.clone()));
+            tools
         };
         let work = async {
             exec::apply_tools(&client, tools, &queen_specs, console).await?;
-            if !tools.is_empty() && failover.is_none() {
-                let names: Vec<&str> = tools.iter().map(|tool| tool.manifest.name.as_str()).collect();
-                console.info(&format!("tools: {}", names.join(", ")));
-            }
+            banner::announce_tools(tools_to_list, console);
             if submissions.is_empty() {
                 console.hint("ready; in another terminal: antfarm submit --wait FILE");
                 std::future::pending().await
@@ -244,9 +246,7 @@ impl Dev {
                 Ok(if self.exec.is_empty() { Exit::Done } else { Exit::Failed })
             }
         };
-        if let Some(leaders) = leaders {
-            leaders.abort();
-        }
+        announcer.abort_all();
         foragers.stop().await;
         queens.stop().await;
         exit

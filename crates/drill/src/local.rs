@@ -4,7 +4,7 @@ use antfarm_cli_support::Global;
 use antfarm_cli_support::console::Console;
 use antfarm_cli_support::interrupts::Interrupts;
 use antfarm_cli_support::local_cluster::child::Spec;
-use antfarm_cli_support::local_cluster::layout::{Engine, Layout};
+use antfarm_cli_support::local_cluster::layout::{Engine, Layout, Reservation};
 use antfarm_cli_support::local_cluster::supervise::{Group, Pids, Supervision};
 use antfarm_client::Client;
 use antfarm_env::Env;
@@ -24,6 +24,7 @@ pub(crate) struct Local {
     pids: Pids,
     group: Group,
     _directory: TempDir,
+    _ports: Reservation,
 }
 
 impl Local {
@@ -39,14 +40,14 @@ impl Local {
         let directory = directory.context("cannot create a temporary directory for the cluster")?;
         let dir = directory.path().canonicalize()?;
         let layout = Layout { dir, queens: QUEENS, engine, ..Layout::default() };
-        let layout = layout.on_free_ports(env)?;
+        let (layout, ports) = layout.on_reserved_ports(env)?;
         let needs_backup = plan.has(Scenario::Restore);
         let store = needs_backup.then(|| layout.create_store()).transpose()?;
         let (specs, pids) = (layout.write_queens_with(env, store.as_ref())?, Pids::default());
         let supervision =
             Supervision { pids: pids.clone(), console: console.clone(), quiet: true, interrupts: interrupts.clone() };
         let group = Group::start(specs.clone(), true, &supervision)?;
-        Ok(Self { client: layout.client(global)?, specs, pids, group, _directory: directory })
+        Ok(Self { client: layout.client(global)?, specs, pids, group, _directory: directory, _ports: ports })
     }
 
     pub(crate) fn pid(&self, queen_index: usize) -> Option<i32> {

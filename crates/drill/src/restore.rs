@@ -71,7 +71,7 @@ async fn restore(session: &Session<'_>) -> anyhow::Result<Restored> {
         }
     };
 
-    let layout = layout.on_free_ports(&session.env)?;
+    let (layout, _ports) = layout.on_reserved_ports(&session.env)?;
     let spec = layout.write_queens(&session.env)?.remove(0);
     let mut command = Command::new(std::env::current_exe()?);
     // This queen's fences reach nobody, so `--fence-above` skips the check of this host's clock.

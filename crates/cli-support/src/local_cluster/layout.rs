@@ -69,6 +69,13 @@ pub struct Scheduling {
     pub labels: Vec<Labels>,
 }
 
+/// Keeps other local clusters from a cluster's ports until it is dropped.
+#[doc(hidden)]
+pub struct Reservation {
+    /// Like a port, an abstract socket belongs to a network namespace and ends with its process.
+    _sockets: Vec<UnixListener>,
+}
+
 /// The storage engine of the queens' logs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub enum Engine {
@@ -103,12 +110,18 @@ const CERTIFICATE_LIFETIME: Duration = Duration::from_hours(24 * 365);
 
 impl Layout {
     /// Moves the cluster to random ports that are free.
-    pub fn on_free_ports(mut self, env: &Env) -> anyhow::Result<Self> {
+    pub fn on_free_ports(self, env: &Env) -> anyhow::Result<Self> {
+        Ok(self.on_reserved_ports(env)?.0)
+    }
+
+    /// Like [`Layout::on_free_ports`], and reserves the ports.
+    #[doc(hidden)]
+    pub fn on_reserved_ports(mut self, env: &Env) -> anyhow::Result<(Self, Reservation)> {
         for _ in 0..PORT_TRIES {
             let offset = env.random() % u64::from(FREE_PORTS.end - FREE_PORTS.start);
             self.base_port = FREE_PORTS.start + u16::try_from(offset).unwrap_or(0);
-            if self.check().is_ok() {
-                return Ok(self);
+            if let Ok(reservation) = self.reserve_ports() {
+                return Ok((self, reservation));
             }
         }
         Err(Stop::usage("no free ports were found for a cluster on loopback"))
@@ -198,15 +211,16 @@ impl Layout {
         Ok(())
     }
 
-    /// Keeps other callers from these ports until the result is dropped. [`Layout::check`] cannot see a cluster whose
-    /// queens do not listen yet. Like a port, an abstract socket belongs to a network namespace and ends with its process.
+    /// Reserves the ports, and then runs [`Layout::check`], which alone cannot see a cluster whose queens are starting.
     #[doc(hidden)]
-    pub fn reserve_ports(&self) -> anyhow::Result<Vec<UnixListener>> {
+    pub fn reserve_ports(&self) -> anyhow::Result<Reservation> {
         let reserve = |address: String| {
             let name = SocketAddr::from_abstract_name(format!("antfarm-dev/{address}"));
             name.and_then(|name| UnixListener::bind_addr(&name)).map_err(|error| self.in_use(&address, &error))
         };
-        self.addresses().into_iter().map(reserve).collect()
+        let sockets = self.addresses().into_iter().map(reserve).collect::<anyhow::Result<_>>()?;
+        self.check()?;
+        Ok(Reservation { _sockets: sockets })
     }
 
     fn addresses(&self) -> BTreeSet<String> {

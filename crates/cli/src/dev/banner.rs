@@ -6,6 +6,7 @@ use antfarm_cli_support::local_cluster::layout::Layout;
 use serde_json::{Value, json};
 
 use crate::console::Console;
+use crate::input::tools_file::Tool;
 use crate::table::Table;
 use antfarm_cli_support::local_cluster::supervise::Pids;
 
@@ -83,5 +84,13 @@ impl Cluster<'_> {
             document["client_env"] = json!(self.layout.files().client_env());
         }
         document
+    }
+}
+
+/// Lists the tools of `--tools` on standard error. Scripts wait for this line, so declare the tools first.
+pub(super) fn announce_tools(tools: &[Tool], console: &Console) {
+    let names: Vec<&str> = tools.iter().map(|tool| tool.manifest.name.as_str()).collect();
+    if !names.is_empty() {
+        console.info(&format!("tools: {}", names.join(", ")));
     }
 }

@@ -39,9 +39,9 @@ pub(super) struct Cluster {
     foragers: Vec<(Spec, Running)>,
     relays: Option<Relays>,
     ledgers: PathBuf,
+    _ports: Reservation,
     // The directory with the processes' files. It is the last field, so it is removed after the processes are killed.
     folder: TempDir,
-    _ports: Reservation,
 }
 
 /// The Antfarm build to measure, and the command-line options for connecting to it.
@@ -136,8 +136,8 @@ impl Cluster {
             foragers,
             relays,
             ledgers,
-            folder,
             _ports: ports,
+            folder,
         })
     }
 

@@ -417,3 +417,20 @@ impl Layout {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use antfarm_env::SystemEnvironment;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn random_ports_are_refused_to_another_cluster_before_any_queen_listens() {
+        let env = Env::new(SystemEnvironment::current());
+        let (first, _ports) =
+            Layout { queens: 3, ..Layout::default() }.on_reserved_ports(&env).expect("ports are free");
+        let overlapping = Layout { queens: 3, base_port: first.base_port + 2, ..Layout::default() };
+        let error = overlapping.reserve_ports().err().expect("one port is reserved").to_string();
+        assert!(error.starts_with(&format!("cannot listen on {}", first.http(3))), "{error}");
+    }
+}

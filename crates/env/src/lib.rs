@@ -5,6 +5,7 @@
 
 mod env;
 mod memory_limit;
+mod names;
 mod net;
 mod peer;
 mod system;

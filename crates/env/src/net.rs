@@ -31,6 +31,12 @@ pub trait Network: Send + Sync + 'static {
 
     /// Listens at `address` (`host:port`; port 0 picks a free one).
     fn listen<'a>(&'a self, address: &'a str) -> Pending<'a, Box<dyn Listener>>;
+
+    /// Why a recent lookup of the name in `address` failed or was slow.
+    #[doc(hidden)]
+    fn lookup_problem(&self, _address: &str) -> Option<String> {
+        None
+    }
 }
 
 /// Accepts connections at one address.
@@ -70,6 +76,12 @@ impl Net {
     /// Listens at `address` (`host:port`; port 0 picks a free one).
     pub async fn listen(&self, address: &str) -> io::Result<Box<dyn Listener>> {
         self.0.listen(address).await
+    }
+
+    /// Why a recent lookup of the name in `address` failed or was slow.
+    #[doc(hidden)]
+    pub fn lookup_problem(&self, address: &str) -> Option<String> {
+        self.0.lookup_problem(address)
     }
 }
 

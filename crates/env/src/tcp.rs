@@ -2,14 +2,15 @@
 
 use std::future::Future;
 use std::io;
-use std::net::SocketAddr;
+use std::net::{SocketAddr, ToSocketAddrs};
 use std::pin::Pin;
 use std::time::Duration;
 
-use tokio::net::{TcpListener, TcpStream, lookup_host};
+use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 
+use crate::names::Names;
 use crate::net::{Listener, Network, Stream};
 
 type Pending<'a, T> = Pin<Box<dyn Future<Output = io::Result<T>> + Send + 'a>>;
@@ -17,14 +18,21 @@ type Pending<'a, T> = Pin<Box<dyn Future<Output = io::Result<T>> + Send + 'a>>;
 /// How long one address of a name is tried alone. It is well below the callers' shortest timeout, 300 ms.
 const HEAD_START: Duration = Duration::from_millis(100);
 
-/// TCP with Nagle's algorithm disabled. Names are resolved for each connection.
+static NAMES: Names = Names::new();
+
+/// TCP with Nagle's algorithm disabled. Names are resolved for each connection. If that fails or is slow, the process's
+/// last good addresses are used.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct TcpNetwork;
 
 impl Network for TcpNetwork {
     fn connect<'a>(&'a self, address: &'a str) -> Pending<'a, Stream> {
         Box::pin(async move {
-            let stream = connect_to_any(lookup_host(address).await?.collect()).await?;
+            let addresses = match address.parse() {
+                Ok(literal) => vec![literal],
+                Err(_) => NAMES.resolve(address, |name| Ok(name.to_socket_addrs()?.collect())).await?,
+            };
+            let stream = connect_to_any(addresses).await?;
             stream.set_nodelay(true)?;
             Ok(Box::new(stream) as Stream)
         })
@@ -32,6 +40,10 @@ impl Network for TcpNetwork {
 
     fn listen<'a>(&'a self, address: &'a str) -> Pending<'a, Box<dyn Listener>> {
         Box::pin(async move { Ok(Box::new(Tcp(TcpListener::bind(address).await?)) as Box<dyn Listener>) })
+    }
+
+    fn lookup_problem(&self, address: &str) -> Option<String> {
+        NAMES.problem(address)
     }
 }
 

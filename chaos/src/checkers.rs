@@ -14,6 +14,7 @@ mod l12_maintenance;
 mod l13_no_garbage;
 mod l14_archive;
 mod l15_no_starvation;
+mod l16_half_broken;
 mod l1_leader;
 mod l2_progress;
 mod l3_no_forager;
@@ -182,6 +183,7 @@ const CHECKERS: &[Checker] = &[
     l13_no_garbage::check,
     l14_archive::check,
     l15_no_starvation::check,
+    l16_half_broken::check,
 ];
 
 /// The checkers that run over all clusters together, including the attempts that a restore has lost.

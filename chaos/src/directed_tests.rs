@@ -30,11 +30,19 @@ pub(crate) enum DirectedTest {
     PowerCut,
     /// Every state-changing API route is called through a network that delivers requests late and twice.
     Requests,
+    /// A follower needs the leader's snapshot, which has a flipped bit.
+    DamagedSnapshot,
+    /// One queen's state differs from the others'.
+    Diverged,
+    /// One queen of three has partial faults that never heal.
+    HalfBroken,
+    /// All queens have the same partial fault.
+    SharedFault,
 }
 
 impl DirectedTest {
     /// All directed tests.
-    pub(crate) const ALL: [Self; 8] = [
+    pub(crate) const ALL: [Self; 12] = [
         Self::AnnouncedLength,
         Self::ComingBack,
         Self::DamagedJournal,
@@ -43,6 +51,10 @@ impl DirectedTest {
         Self::Outages,
         Self::PowerCut,
         Self::Requests,
+        Self::DamagedSnapshot,
+        Self::Diverged,
+        Self::HalfBroken,
+        Self::SharedFault,
     ];
 
     /// The test's name, as `chaos trial --layer` accepts it.
@@ -56,6 +68,10 @@ impl DirectedTest {
             Self::Outages => "outages",
             Self::PowerCut => "power-cut",
             Self::Requests => "requests",
+            Self::DamagedSnapshot => "damaged-snapshot",
+            Self::Diverged => "diverged",
+            Self::HalfBroken => "half-broken",
+            Self::SharedFault => "shared-fault",
         }
     }
 
@@ -70,6 +86,10 @@ impl DirectedTest {
             Self::Outages => crate::sim::outages::run_seed(seed),
             Self::PowerCut => power_cut::run(seed),
             Self::Requests => crate::sim::requests::run_seed(seed),
+            Self::DamagedSnapshot => crate::sim::half_broken::run_damaged_snapshot(seed),
+            Self::Diverged => crate::sim::half_broken::run_diverged(seed),
+            Self::HalfBroken => crate::sim::half_broken::run_seed(seed),
+            Self::SharedFault => crate::sim::half_broken::run_shared(seed),
         }
     }
 }

@@ -23,6 +23,7 @@ mod engine;
 mod features;
 mod files;
 mod flows;
+pub(crate) mod half_broken;
 mod hang;
 mod harness;
 mod ledger;

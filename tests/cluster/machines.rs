@@ -8,6 +8,7 @@ mod forager_cut_off;
 mod forager_cut_off_from_leader;
 mod guide;
 mod guide_followed;
+mod half_broken;
 mod leader_cut_off;
 mod leader_one_way;
 mod leader_reset;

@@ -436,6 +436,8 @@ pub(crate) enum Goal {
     Resumed,
     /// A healthy majority acknowledges a submission, timed from the failure or stall of the leader's disk.
     ServesAgain,
+    /// A submission is acknowledged while a minority of the queens is half broken.
+    WorkContinues,
     /// On slow links and disks, the leader does not change, every request succeeds, and a large graph is replicated
     /// only once.
     SlowStable,

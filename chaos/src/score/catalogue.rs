@@ -95,6 +95,10 @@ pub(super) const CASES: [Case; Bug::ALL.len()] = [
     sim(Bug::CapacityNotChecked, 100),
     sim(Bug::DeviceFreedEarly, 100),
     sim(Bug::NoReservation, 100),
+    directed(Bug::UnfitLeaderStays, DirectedTest::HalfBroken, 34),
+    directed(Bug::SharedFaultElects, DirectedTest::SharedFault, 5),
+    directed(Bug::DamagedSnapshotKept, DirectedTest::DamagedSnapshot, 2),
+    directed(Bug::DivergedQueenLeads, DirectedTest::Diverged, 2),
 ];
 
 /// The planted bugs that a second test layer must catch too.

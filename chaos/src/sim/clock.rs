@@ -5,6 +5,7 @@ use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
 use std::time::Duration;
 
 use antfarm_env::{Env, Environment, Task};
+use tokio::sync::watch;
 use tokio::time::Instant;
 
 use super::process::SimulatedProcess;
@@ -92,12 +93,18 @@ impl Clocks {
 
 /// The `Env` of a process on a machine with these clocks.
 pub(super) fn env(process: &SimulatedProcess, clocks: &Clocks) -> Env {
-    Env::new(SimulatedEnvironment { process: process.clone(), clocks: clocks.clone() })
+    Env::new(SimulatedEnvironment { process: process.clone(), clocks: clocks.clone(), is_stuck: None })
+}
+
+/// Like [`env()`], but blocking work, which includes `apply`, waits while `is_stuck` is true.
+pub(super) fn consensus_env(process: &SimulatedProcess, clocks: &Clocks, is_stuck: watch::Receiver<bool>) -> Env {
+    Env::new(SimulatedEnvironment { process: process.clone(), clocks: clocks.clone(), is_stuck: Some(is_stuck) })
 }
 
 struct SimulatedEnvironment {
     process: SimulatedProcess,
     clocks: Clocks,
+    is_stuck: Option<watch::Receiver<bool>>,
 }
 
 impl Environment for SimulatedEnvironment {
@@ -119,6 +126,16 @@ impl Environment for SimulatedEnvironment {
 
     fn spawn(&self, task: Task) {
         self.process.spawn(task);
+    }
+
+    fn run_blocking(&self, work: antfarm_env::Work) {
+        let Some(mut is_stuck) = self.is_stuck.as_ref().filter(|is_stuck| *is_stuck.borrow()).cloned() else {
+            return work();
+        };
+        self.process.spawn(Box::pin(async move {
+            let _ = is_stuck.wait_for(|is_stuck| !is_stuck).await; // the run may be over
+            work();
+        }));
     }
 }
 

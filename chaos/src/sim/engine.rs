@@ -1,11 +1,11 @@
 //! The log engine of a simulated queen. Syncs take time and can stall or fail, and a crash can lose unsynced changes.
 
 use std::path::Path;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::Duration;
 
-use antfarm_storage::{Bounds, Fact, LogEngine, MemoryEngine, OnDurable, QueueLength, Record, StorageError};
+use antfarm_storage::{Bounds, Fact, LogEngine, MemoryEngine, OnDurable, QueueLength, Record, StorageError, SyncTimes};
 
 use tokio::time::Instant;
 
@@ -44,7 +44,9 @@ struct Inner {
     random: Mutex<Random>,
     sync_behavior: SyncBehavior,
     syncing: AtomicBool,
-    syncs: AtomicU64,
+    syncs: Mutex<SyncTimes>,
+    /// What a check of the log's files finds.
+    finding: OnceLock<StorageError>,
 }
 
 impl SimulatedEngine {
@@ -59,8 +61,18 @@ impl SimulatedEngine {
     ) -> Self {
         disk_recorder.record_found(&engine);
         let random = Mutex::new(Random::new(process.random()));
-        let (syncing, syncs) = (AtomicBool::new(false), AtomicU64::new(0));
-        Self(Arc::new(Inner { engine, disk_recorder, health, process, random, sync_behavior, syncing, syncs }))
+        let (syncing, syncs) = (AtomicBool::new(false), Mutex::default());
+        Self(Arc::new(Inner {
+            engine,
+            disk_recorder,
+            health,
+            process,
+            random,
+            sync_behavior,
+            syncing,
+            syncs,
+            finding: OnceLock::new(),
+        }))
     }
 
     /// The contents after a crash in which the oldest `percent` % of the unsynced changes survive.
@@ -78,6 +90,18 @@ impl SimulatedEngine {
         drop(self.after_crash(percent.min(99)));
         self.0.engine.tear(1);
         (self.0.engine.restart(), waiting > 0)
+    }
+
+    /// Makes the checks of this process find the log's files deleted, or else damaged.
+    pub(super) fn spoil_files(&self, are_deleted: bool) {
+        let (path, source) = (FILE.into(), Arc::new(std::io::ErrorKind::NotFound.into()));
+        self.0.finding.get_or_init(|| {
+            if are_deleted {
+                StorageError::Io { path, operation: "looking for", source }
+            } else {
+                StorageError::Damaged { path, what: antfarm_storage::Damage::Engine }
+            }
+        });
     }
 
     /// The number of changes that are not synced yet.
@@ -100,17 +124,24 @@ impl SimulatedEngine {
             if covered == 0 {
                 break;
             }
-            tokio::time::sleep(self.length()).await;
+            let length = self.length();
+            tokio::time::sleep(length).await;
             self.wait_for_the_disk().await;
             if let Err(error) = self.0.health.check(Path::new(FILE), "syncing") {
                 self.0.disk_recorder.record_failure(&error);
                 self.0.engine.fail(&error);
                 break;
             }
-            self.0.syncs.fetch_add(1, Ordering::Relaxed);
+            self.count_sync(length);
             self.0.engine.release(covered);
         }
         self.0.syncing.store(false, Ordering::Relaxed);
+    }
+
+    fn count_sync(&self, length: Duration) {
+        let mut syncs = self.0.syncs.lock().unwrap_or_else(PoisonError::into_inner);
+        syncs.counts[SyncTimes::BOUNDS.partition_point(|bound| *bound < length)] += 1;
+        syncs.total += length;
     }
 
     /// Waits while the disk is stalled. If the process was paused meanwhile, records the stall again to restart L6's
@@ -193,6 +224,18 @@ impl LogEngine for SimulatedEngine {
 
     fn log_bytes(&self) -> u64 {
         self.0.engine.log_bytes()
+    }
+
+    fn sync_times(&self) -> SyncTimes {
+        *self.0.syncs.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn check_files(&self) -> Result<(), StorageError> {
+        self.0.finding.get().filter(|finding| finding.is_not_found()).cloned().map_or(Ok(()), Err)
+    }
+
+    fn scrub(&self, _cursor: u64) -> Result<Option<u64>, StorageError> {
+        self.0.finding.get().cloned().map_or(Ok(None), Err)
     }
 
     fn queue(&self) -> QueueLength {

@@ -31,6 +31,7 @@ pub(super) enum Feature {
     Spares,
     Flows,
     Resources,
+    HalfBroken,
 }
 
 /// Each feature, with the percentage of seeds that draw it. Append new features, so that existing seeds keep their
@@ -58,6 +59,7 @@ const SHARES: &[(Feature, u64)] = &[
     (Feature::Spares, 15),
     (Feature::Flows, 40),
     (Feature::Resources, 30),
+    (Feature::HalfBroken, 40),
 ];
 
 /// A set of features.

@@ -1,5 +1,6 @@
 //! A simulated machine with one daemon, which can be started, killed or paused. Its disk survives restarts.
 
+mod damage;
 mod data_copy;
 mod offline;
 
@@ -15,7 +16,7 @@ use antfarm_queen::{Queen, QueenConfig, QueenHandle};
 use antfarm_storage::MemoryEngine;
 use tokio::sync::{mpsc, watch};
 
-use super::clock::{Clocks, env};
+use super::clock::{Clocks, consensus_env, env};
 use super::disk::{Health, SNAPSHOTS, SimulatedDisk};
 use super::disk_recorder::DiskRecorder;
 use super::engine::{SimulatedEngine, SyncBehavior};
@@ -79,6 +80,8 @@ pub(super) struct Machine {
     pub(super) allow_shell: AtomicBool,
     /// Replaces the queen's `retention.finished`, and stops its settings from varying, from its next start.
     pub(super) retention: OnceLock<Span>,
+    /// Whether the queen's `apply` does not return.
+    pub(super) is_apply_stuck: watch::Sender<bool>,
 }
 
 type Handle = Arc<Mutex<Option<Arc<QueenHandle>>>>;
@@ -187,6 +190,7 @@ impl Machine {
             exit_expected,
             next_level: AtomicU16::new(FeatureLevel::LATEST.0),
             retention: OnceLock::new(),
+            is_apply_stuck: watch::Sender::default(),
             allow_shell: AtomicBool::new(false),
         }
     }
@@ -378,11 +382,11 @@ impl Machine {
         };
         self.files.iter().for_each(|files| files.configure_queen(&mut config.1));
         config.1.set_store_backend(self.files.as_ref().and_then(|files| files.backend(position)));
+        let consensus = consensus_env(process, &self.clocks, self.is_apply_stuck.subscribe());
         let level = FeatureLevel(self.next_level.swap(FeatureLevel::LATEST.0, Ordering::Relaxed));
         process.spawn(Box::pin(async move {
             let queen =
-                Queen::start_with_options::<Runtime>(env.clone(), env, Arc::new(engine), disk, net, config, level)
-                    .await;
+                Queen::start_with_options::<Runtime>(env, consensus, Arc::new(engine), disk, net, config, level).await;
             let why = match queen {
                 Ok(handle) => {
                     let handle = Arc::new(handle);

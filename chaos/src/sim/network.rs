@@ -19,7 +19,7 @@ use super::harness::HTTP_PORT;
 use super::world::FORAGER_HOSTS;
 
 pub(super) use fabric::{Counts, Fabric};
-pub(super) use link::{Impairment, Shape};
+pub(super) use link::{Filter, Impairment, Shape};
 
 /// A machine on the network.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -57,7 +57,7 @@ impl Network for View {
     fn connect<'a>(&'a self, address: &'a str) -> Pending<'a, Stream> {
         Box::pin(async move {
             let to = Host::of(address).ok_or_else(|| io::Error::from(io::ErrorKind::InvalidInput))?;
-            while !self.fabric.reaches(self.host, to) {
+            while !self.fabric.reaches(self.host, to, address) {
                 tokio::time::sleep(fabric::SYN_INTERVAL).await;
             }
             tokio::time::sleep(self.fabric.round_trip(self.host, to)).await;

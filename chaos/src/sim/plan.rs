@@ -36,7 +36,8 @@ const RECONFIGURING: [Feature; 8] = [
 const DISASTERS: [Feature; 2] = [Feature::Restore, Feature::Recovery];
 
 /// The features that are disabled on slow links and disks, because L10 assumes a fixed load and no other fault.
-const NOT_SLOW: [Feature; 4] = [Feature::Workflows, Feature::Flows, Feature::Schedules, Feature::HangingDisk];
+const NOT_SLOW: [Feature; 5] =
+    [Feature::HalfBroken, Feature::Workflows, Feature::Flows, Feature::Schedules, Feature::HangingDisk];
 
 /// The parameters of one run.
 #[derive(Debug, Clone)]
@@ -59,6 +60,8 @@ pub(super) struct Plan {
     /// The minimum number of log bytes between two snapshots.
     pub(super) snapshot_floor: u64,
     pub(super) entries_kept: u64,
+    /// Whether the queens have the product's default lease instead of a short one.
+    pub(super) has_default_lease: bool,
     pub(super) faults: Vec<Fault>,
     /// If set, the run has permanently slow links and disks instead of faults.
     pub(super) slow: Option<Conditions>,
@@ -217,10 +220,10 @@ impl Plan {
     }
 
     /// The seed's plan without the features that change a daemon's configuration or replace the cluster. It has no
-    /// flows either, so that regression seeds keep their load.
+    /// flows or lasting faults either, so that regression seeds keep their load.
     pub(super) fn with_fixed_settings(seed: u64) -> Self {
         let features = Features::draw(seed).without(RECONFIGURING).without(DISASTERS);
-        Self::with_features(seed, features.without([Feature::Flows]))
+        Self::with_features(seed, features.without([Feature::Flows, Feature::HalfBroken]))
     }
 
     /// The seed's cluster and faults, with exactly these features.
@@ -254,6 +257,7 @@ impl Plan {
             hidden_skew_ms: 0,
             snapshot_floor: 1 << (10 + random.below(7)),
             entries_kept: 16 + random.below(180),
+            has_default_lease: false,
             faults,
             slow: None,
             minority: Minority::ALL[random.pick(Minority::ALL.len()).unwrap_or(0)],

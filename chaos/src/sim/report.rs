@@ -38,8 +38,9 @@ const FILE_EVENTS: [&str; 6] =
     ["committed outputs", "starts with inputs", "downloads", "deleted graphs", "deleted objects", "late writes"];
 
 /// The features whose use is shown by a recorded liveness goal, each with that goal.
-const GOALS: [(Goal, Feature); 5] = [
+const GOALS: [(Goal, Feature); 6] = [
     (Goal::ServesAgain, Feature::HangingDisk),
+    (Goal::WorkContinues, Feature::HalfBroken),
     (Goal::LogRepaired, Feature::OldCopy),
     (Goal::ForeignRefused, Feature::ForeignCluster),
     (Goal::ClusterTime, Feature::WrongClocks),

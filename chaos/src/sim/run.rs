@@ -26,7 +26,9 @@ use super::plan::{CALM, Minority, Plan};
 use super::process::Runtime;
 use super::restores::Backups;
 use super::world::{MODEL_SLOTS, SLOTS, build, programs};
-use super::{budget, closing, files, hang, mistakes, nemesis, repairs, resources, restores, sampler, upgrade};
+use super::{
+    budget, closing, files, half_broken, hang, mistakes, nemesis, repairs, resources, restores, sampler, upgrade,
+};
 use crate::history::{Evidence, Phase, Plan as Planned, What};
 use crate::random::Random;
 pub(super) use operators::Operators;
@@ -155,6 +157,10 @@ async fn run_phases(harness: &Harness, plan: &Plan, exited: mpsc::UnboundedRecei
     }
     repairs::replace_by_spare(harness, plan).await?;
     check_majority(harness, plan, &mut records, &mut random).await;
+    if plan.has(Feature::HalfBroken) {
+        heal(harness).await?;
+        half_broken::keep_faults(harness, plan, &mut records).await;
+    }
     if plan.has(Feature::HangingDisk) {
         heal(harness).await?;
         hang::hang(harness, &mut records).await;

@@ -33,8 +33,7 @@ pub(super) const MODEL_SLOTS: u32 = 2;
 pub(super) const PREFETCH: u32 = 3;
 
 /// The lease is short, so that foragers can be declared lost within a run.
-const LEASE_TTL: &str = "3s";
-const LEASE_HEARTBEAT: &str = "300ms";
+const LEASE: &str = "[lease]\nttl = '3s'\nheartbeat = '300ms'";
 const KILL_GRACE: &str = "500ms";
 
 /// The number of spare queens. Their ids follow those of the initial members.
@@ -126,9 +125,10 @@ fn queen(id: u16, plan: &Plan) -> QueenConfig {
     } else {
         format!("join = [{}]", first.map(|id| format!("\"{}\"", raft(id))).collect::<Vec<_>>().join(", "))
     };
+    let lease = if plan.has_default_lease { "" } else { LEASE };
     let text = format!(
         "id = {id}\ncluster_id = \"chaos\"\ninsecure = true\ndata_dir = \"/queen\"\nhttp = \"{}\"\n\
-         {cluster}\n[raft]\naddress = \"{}\"\n[lease]\nttl = \"{LEASE_TTL}\"\nheartbeat = \"{LEASE_HEARTBEAT}\"\n\
+         {cluster}\n[raft]\naddress = \"{}\"\n{lease}\n\
          [storage]\nsnapshot_floor = \"{}B\"\nentries_kept = {}\n",
         http(id),
         raft(id),

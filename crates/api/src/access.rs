@@ -40,6 +40,7 @@ impl Operation {
             | Self::ListResults
             | Self::ListNodes
             | Self::ListPending
+            | Self::ShowClusterHealth
             | Self::ShowNode
             | Self::ShowResult
             | Self::ExplainNode
@@ -98,6 +99,7 @@ impl Operation {
             | Self::EndDrill
             | Self::InjectFault
             | Self::HealFault
+            | Self::Scrub
             | Self::AdoptStore
             | Self::PreviewPrune
             | Self::PruneStore

@@ -142,6 +142,8 @@ fn describe(operation: Operation, op: &mut Builder<'_>) {
         O::PutDrill => op.body::<DrillRequest>().json::<views::DrillView>(),
         O::EndDrill => op.body::<DrillReportRequest>().json::<views::DrillView>(),
         O::InjectFault => op.body::<FaultRequest>().json::<views::FaultView>(),
+        O::ShowClusterHealth => op.json::<views::ClusterHealth>(),
+        O::Scrub => op.json::<views::Scrubbed>(),
         O::HealFault => op.empty("204", "No fault of this drill is active."),
         O::PutBundle => op.body_as(BYTES, &json!({})).json::<views::BundleView>().or_created(),
         O::KeepBundle => op.json::<views::BundleView>(),

@@ -215,4 +215,8 @@ operations! {
     ListPending: GET "/v1/pending",
     /// Submits several small graphs, all or none.
     SubmitBatch: POST "/v1/batches",
+    /// Returns which queen reaches which, what makes any unfit to lead, and why the leader last changed.
+    ShowClusterHealth: GET "/v1/cluster/health",
+    /// Verifies this queen's log and snapshot now, and rewrites a damaged snapshot.
+    Scrub: POST "/v1/cluster/scrub",
 }

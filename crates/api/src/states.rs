@@ -234,6 +234,13 @@ string_enum! {
         RepairPending = "repair_pending",
         RefusedByForagers = "refused_by_foragers",
         BackupOverdue = "backup_overdue",
+        QueenUnfit = "queen_unfit",
+        LeaderReplaced = "leader_replaced",
+        ForagersRelayed = "foragers_relayed",
+        FilesDamaged = "files_damaged",
+        QueenRepaired = "queen_repaired",
+        TwoVoters = "two_voters",
+        DnsFailing = "dns_failing",
     }
 }
 
@@ -259,6 +266,10 @@ string_enum! {
     }
     added {
         LoseDisk = "lose_disk",
+        BlockApi = "block_api",
+        CutOffForagers = "cut_off_foragers",
+        StallReplication = "stall_replication",
+        LoseStore = "lose_store",
     }
 }
 

@@ -1,5 +1,6 @@
 //! Code shared by the queen and forager daemons: options, configuration, threads and exiting with the parent.
 
+pub(crate) mod bad_data;
 pub(crate) mod data_dir;
 pub(crate) mod huge_pages;
 pub(crate) mod log;

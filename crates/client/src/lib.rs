@@ -23,6 +23,7 @@ mod flow;
 #[cfg(test)]
 mod fuzz;
 mod graph_watch;
+mod health;
 mod once;
 mod restore;
 mod schedules;

@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use antfarm_client::api::AlarmName;
+use antfarm_client::api::{AlarmName, FaultKind};
 use antfarm_client::views::{Alarm, DrillStatus};
 use antfarm_model::DrillId;
 
@@ -12,9 +12,19 @@ use antfarm_model::DrillId;
 /// exceeds the maximum that the queens allow.
 const FAULT_DURATION: Duration = Duration::from_secs(4);
 
+/// A leader may take 30 s to hand over after it has lost only the store. No lease depends on the store.
+const STORE_FAULT_DURATION: Duration = Duration::from_mins(1);
+
 /// Warnings that only remind an operator of a task. A fault is no riskier while they are raised, so they neither block
 /// nor stop a drill.
-const REMINDERS: &[AlarmName] = &[AlarmName::DecisionNeeded, AlarmName::BackupOverdue];
+const REMINDERS: &[AlarmName] = &[
+    AlarmName::DecisionNeeded,
+    AlarmName::BackupOverdue,
+    AlarmName::LeaderReplaced,
+    AlarmName::FilesDamaged,
+    AlarmName::QueenRepaired,
+    AlarmName::TwoVoters,
+];
 
 /// Each queen's status in member order, or the error from requesting it.
 pub(crate) struct Statuses(pub(crate) Vec<Result<DrillStatus, String>>);
@@ -113,6 +123,10 @@ impl Healthy {
 
     pub(crate) fn expected_failover(&self) -> Duration {
         Duration::from_millis(self.queens.iter().map(|status| status.failover_ms).max().unwrap_or(0))
+    }
+
+    pub(crate) fn duration_of(&self, kind: FaultKind) -> Duration {
+        if kind == FaultKind::LoseStore { STORE_FAULT_DURATION } else { self.fault_duration() }
     }
 
     pub(crate) fn fault_duration(&self) -> Duration {

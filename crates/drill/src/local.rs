@@ -41,8 +41,8 @@ impl Local {
         let dir = directory.path().canonicalize()?;
         let layout = Layout { dir, queens: QUEENS, engine, ..Layout::default() };
         let (layout, ports) = layout.on_reserved_ports(env)?;
-        let needs_backup = plan.has(Scenario::Restore);
-        let store = needs_backup.then(|| layout.create_store()).transpose()?;
+        let needs_store = plan.has(Scenario::Restore) || plan.has(Scenario::LoseStore);
+        let store = needs_store.then(|| layout.create_store()).transpose()?;
         let (specs, pids) = (layout.write_queens_with(env, store.as_ref())?, Pids::default());
         let supervision =
             Supervision { pids: pids.clone(), console: console.clone(), quiet: true, interrupts: interrupts.clone() };

@@ -42,6 +42,13 @@ impl Plan {
         self.drills.iter().any(|step| step.name != Scenario::Restore)
     }
 
+    /// Whether the cluster has to do without a queen at some point.
+    pub(crate) fn removes_redundancy(&self) -> bool {
+        self.drills
+            .iter()
+            .any(|step| step.name.injects() || matches!(step.name, Scenario::Manual | Scenario::LoseQuorum))
+    }
+
     pub(crate) fn scope(&self) -> Scope {
         if self.has_faults() { Scope::Everything } else { Scope::Consensus }
     }
@@ -95,6 +102,12 @@ impl Plan {
         if self.has(Scenario::LoseDisk) {
             check_self_repair(queens, &healthy).await?;
         }
+        if let Some(step) = self.drills.iter().find(|step| step.name.is_half_broken()) {
+            check_health_reports(queens, &healthy, step.name).await?;
+        }
+        if self.has(Scenario::LoseStore) && queens.client.store().await?.url.is_none() {
+            return Err(Stop::refused("cannot run lose-store: the cluster has no `[store]`. Nothing was changed"));
+        }
         let voters = queens.cluster.cluster.members.iter().filter(|member| member.voter).count();
         match self.drills.iter().find_map(|step| Some((step.name, unmet_requirement(step.name, &healthy, voters)?))) {
             Some((scenario, unmet_requirement)) => {
@@ -103,6 +116,18 @@ impl Plan {
             None => Ok(healthy),
         }
     }
+}
+
+async fn check_health_reports(queens: &Queens, healthy: &Healthy, scenario: Scenario) -> anyhow::Result<()> {
+    for (queen_index, status) in healthy.queens.iter().enumerate() {
+        if queens.at(queen_index).cluster_health().await?.is_none() {
+            let member = status.member;
+            return Err(Stop::refused(format!(
+                "cannot run {scenario}: queen {member} is older than 0.3.0. Nothing was changed"
+            )));
+        }
+    }
+    Ok(())
 }
 
 async fn check_self_repair(queens: &Queens, healthy: &Healthy) -> anyhow::Result<()> {

@@ -2,9 +2,10 @@
 
 use std::time::Duration;
 
+use antfarm_cli_support::console::Console;
 use antfarm_cli_support::exit::Stop;
 use antfarm_cli_support::{Global, connection};
-use antfarm_client::views::{ClusterStatus, DrillStatus};
+use antfarm_client::views::{ClusterStatus, DrillStatus, MemberView, Scrubbed};
 use antfarm_client::{Client, ClientError};
 use antfarm_model::Span;
 use anyhow::Context;
@@ -16,6 +17,9 @@ use crate::wait;
 
 /// A queen that takes longer than this to report its status is unreachable.
 const STATUS_TIMEOUT: Span = Span::from_secs(2);
+
+/// How long a queen may take to read all its files.
+const SCRUB_TIMEOUT: Span = Span::from_secs(300);
 
 pub(crate) struct Queens {
     pub(crate) client: Client,
@@ -74,6 +78,24 @@ impl Queens {
             Ok(Err(_)) | Err(_) => Err(format!("the queen at {} does not respond to this host", member.http)),
         });
         Statuses(statuses.collect())
+    }
+
+    /// Makes each queen verify its files. Refuses, with exit status 4, if any remain damaged.
+    pub(crate) async fn scrub(&self, console: &Console) -> anyhow::Result<()> {
+        let global = Global { timeout: SCRUB_TIMEOUT, ..self.global.clone() };
+        for MemberView { id, http, .. } in &self.cluster.cluster.members {
+            match connection::client(&global, &[format!("{}{http}", self.client.scheme())])?.scrub().await? {
+                Some(Scrubbed { damage: Some(damage), .. }) => {
+                    return Err(Stop::refused(format!("queen {id} is no sound copy: {damage}. No fault was injected")));
+                }
+                Some(Scrubbed { repaired: Some(damage), .. }) => {
+                    console.info(&format!("queen {id} wrote a new snapshot, because {damage}"));
+                }
+                Some(_) => {}
+                None => console.info(&format!("queen {id} is older than 0.3.0, so its files were not verified")),
+            }
+        }
+        Ok(())
     }
 
     /// Waits until every queen is healthy and has reached the highest index that any queen had applied when the wait

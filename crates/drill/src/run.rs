@@ -94,14 +94,20 @@ impl RunArgs {
                 "lose-disk restarts a queen without its data, so it runs only with --local or --allow-disk-loss",
             ));
         }
-        let is_routine = |one: Scenario| !one.is_local_only() && !matches!(one, Scenario::Restore | Scenario::LoseDisk);
+        let is_routine = |one: Scenario| {
+            !one.is_local_only() && !one.is_half_broken() && !matches!(one, Scenario::Restore | Scenario::LoseDisk)
+        };
         let is_in_all = |one: &&Scenario| self.all && **one != Scenario::Manual && (self.local || is_routine(**one));
         let mut drills: Vec<Step> = Vec::new();
         for &name in self.names.iter().chain(Scenario::value_variants().iter().filter(is_in_all)) {
             if drills.iter().any(|step| step.name == name) {
                 return Err(Stop::usage(format!("{name} is named twice; use --trials to repeat a drill")));
             }
-            let default = if matches!(name, Scenario::Manual | Scenario::Restore) { 1 } else { DEFAULT_TRIALS };
+            let default = if matches!(name, Scenario::Manual | Scenario::Restore | Scenario::LoseStore) {
+                1
+            } else {
+                DEFAULT_TRIALS
+            };
             drills.push(Step { name, trials: self.trials.unwrap_or(default) });
         }
         Ok(Plan { drills, budget: self.budget, recovery: self.recovery_timeout })

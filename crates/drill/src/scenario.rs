@@ -2,6 +2,7 @@
 
 mod destructive;
 mod forager;
+mod half_broken;
 mod manual;
 mod network;
 mod process;
@@ -9,6 +10,7 @@ mod transfer;
 
 use std::fmt;
 
+use antfarm_client::api::FaultKind;
 use clap::ValueEnum;
 use futures_util::FutureExt;
 use futures_util::future::LocalBoxFuture;
@@ -43,6 +45,14 @@ pub(crate) enum Scenario {
     LoseDisk,
     /// Load the newest backup into a temporary cluster
     Restore,
+    /// Block the leader's HTTP traffic; it must hand over
+    BlockLeaderApi,
+    /// Cut all foragers off from the leader; work must continue
+    CutOffForagers,
+    /// Let the leader send heartbeats, but no entries
+    StallReplication,
+    /// Cut the leader off from the store; it must hand over
+    LoseStore,
 }
 
 impl Scenario {
@@ -52,6 +62,11 @@ impl Scenario {
 
     pub(crate) fn is_local_only(self) -> bool {
         self == Self::LoseQuorum
+    }
+
+    /// Whether the leader keeps sending heartbeats, so that only the health checks of 0.3.0 notice the fault.
+    pub(crate) fn is_half_broken(self) -> bool {
+        matches!(self, Self::BlockLeaderApi | Self::CutOffForagers | Self::StallReplication | Self::LoseStore)
     }
 
     /// Whether this drill requires a queen to inject a fault into itself, which needs `drills.enabled`.
@@ -78,6 +93,7 @@ impl Scenario {
             (self == Self::KillLeader, "supervisor"),
             (self == Self::LoseDisk, "repair.enabled"),
             (self == Self::Restore, "backup.every"),
+            (self == Self::LoseStore, "store"),
             (self.is_local_only(), "--local"),
         ];
         needs.into_iter().filter_map(|(is_needed, name)| is_needed.then_some(name)).collect()
@@ -97,6 +113,10 @@ impl Scenario {
             Self::Manual => manual::manual(trial).boxed_local(),
             Self::LoseQuorum => destructive::lose_quorum(trial).boxed_local(),
             Self::LoseDisk => process::lose_disk(trial).boxed_local(),
+            Self::BlockLeaderApi => half_broken::replace_leader(trial, FaultKind::BlockApi).boxed_local(),
+            Self::CutOffForagers => half_broken::cut_off_foragers(trial).boxed_local(),
+            Self::StallReplication => half_broken::replace_leader(trial, FaultKind::StallReplication).boxed_local(),
+            Self::LoseStore => half_broken::replace_leader(trial, FaultKind::LoseStore).boxed_local(),
         }
     }
 }

@@ -56,6 +56,12 @@ impl<'a> Session<'a> {
         console: &'a Console,
         interrupts: &Interrupts,
     ) -> anyhow::Result<Report> {
+        if plan.removes_redundancy() {
+            tokio::select! {
+                scrubbed = queens.scrub(console) => scrubbed?,
+                () = interrupts.reach(1) => bail!("interrupted before the drill began"),
+            }
+        }
         let env = Env::new(SystemEnvironment::current());
         let (id, started_at) = (DrillId(env.random()), WallTime(env.wall_ms()));
         let epoch_base = queens.client.cluster_status().await?.restore_base.unwrap_or(0);

@@ -177,7 +177,7 @@ impl<'a> Trial<'a> {
         let queen = &cluster.queens[queen_index];
         let request = FaultRequest {
             kind,
-            duration_ms: u64::try_from(cluster.fault_duration().as_millis())?,
+            duration_ms: u64::try_from(cluster.duration_of(kind).as_millis())?,
             process: queen.process.clone(),
             term: queen.term,
             number: queen.fault.map_or(1, |latest| latest.number + 1),

@@ -281,6 +281,7 @@ fn session_context(
         announcements: session::labels_message(&config.labels).into_iter().chain(capacity(options, level)).collect(),
         refused: watch::Sender::default(),
         reachability: std::sync::Mutex::default(),
+        routes: std::sync::Mutex::default(),
     }
 }
 

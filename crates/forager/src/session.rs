@@ -6,6 +6,7 @@ mod labels;
 mod large_arguments;
 mod pump;
 mod reachability;
+mod relay;
 mod socket;
 mod watchdog;
 

@@ -166,6 +166,14 @@ bugs! {
         "S50: programs never share a GPU";
     66 NoReservation: "A leader reserves no resources for a node that smaller ones keep overtaking.",
         "L15: large nodes do not starve";
+    67 UnfitLeaderStays: "A leader that sends heartbeats is never replaced, whatever else fails.",
+        "L16: work continues beside a half-broken queen";
+    68 SharedFaultElects: "A leader hands over for a fault that its successor has too.",
+        "L16: a fault that all queens share causes no election";
+    69 DamagedSnapshotKept: "A queen does not rewrite a snapshot that it found damaged.",
+        "L16: a damaged snapshot is rewritten";
+    70 DivergedQueenLeads: "A queen whose state differs from the majority's is not fenced.",
+        "S51: a diverged queen neither leads nor serves reads";
 }
 
 impl Bug {

@@ -8,6 +8,12 @@ pub const BINDS: &str = "antfarm-binds";
 /// Request header: the unique id of the last cluster that the forager refused although its own has the same name.
 pub const REFUSES: &str = "antfarm-refuses";
 
+/// In the request: the session runs in a tunnel through another queen, because the forager does not reach this one.
+pub const RELAYED: &str = "antfarm-relayed";
+
+/// In the request: any text, which the response repeats. It makes both larger than a packet, to reveal a wrong MTU.
+pub const PADDING: &str = "antfarm-padding";
+
 /// Response header: the cluster's name.
 pub const CLUSTER_NAME: &str = "antfarm-cluster-name";
 

@@ -6,6 +6,7 @@
 
 mod archive;
 mod backup;
+mod health;
 mod lost_data;
 mod monitor;
 mod peers;
@@ -89,6 +90,15 @@ impl Alarms {
             .map(|peer| peer.own_lag_entries)
             .max()
             .unwrap_or(0)
+    }
+
+    /// How far the median of the members' clocks is ahead of this queen's. Zero unless there are at least three.
+    pub(crate) fn median_skew_ms(&self) -> i64 {
+        let alarm_state = self.alarm_state();
+        let reports = alarm_state.peers.values().filter_map(|peer| peer.report.as_ref());
+        let mut skews: Vec<i64> = reports.map(|report| report.skew_ms).chain([0]).collect();
+        skews.sort_unstable();
+        if skews.len() < 3 { 0 } else { skews[skews.len() / 2] }
     }
 
     /// For each cost class, the monotonic time at which its oldest ready instance began to wait.

@@ -10,6 +10,8 @@ use antfarm_api::views::FaultView;
 use antfarm_env::{Env, Net};
 use antfarm_model::DrillId;
 use antfarm_protocol::QueenMessage;
+use antfarm_replication::Replica;
+use antfarm_store::Store;
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::{Instant, sleep_until};
 
@@ -35,6 +37,11 @@ pub(crate) struct Faults {
     latest: Mutex<Option<Injected>>,
     raft: Arc<Gate>,
     canaries: Arc<Gate>,
+    http: Arc<Gate>,
+    foragers: Arc<Gate>,
+    store: Arc<Gate>,
+    /// Only simulations close this gate.
+    leader_task: Arc<Gate>,
     signals: (mpsc::Sender<ProcessFault>, tokio::sync::Mutex<mpsc::Receiver<ProcessFault>>),
 }
 
@@ -43,6 +50,8 @@ struct Injected {
     number: u64,
     kind: FaultKind,
     delay: Duration,
+    /// The replica, if it carries the fault out.
+    stalled: Option<Replica>,
     /// Dropping this sender heals the fault. The receiver is dropped when the fault ends.
     heal_on_drop: Option<oneshot::Sender<()>>,
 }
@@ -62,6 +71,10 @@ impl Faults {
             latest: Mutex::default(),
             raft: Arc::default(),
             canaries: Arc::default(),
+            http: Arc::default(),
+            foragers: Arc::default(),
+            store: Arc::default(),
+            leader_task: Arc::default(),
             signals: (sender, receiver.into()),
         }
     }
@@ -69,6 +82,39 @@ impl Faults {
     /// Wraps the network for Raft traffic, so that an `isolate` fault can stall it.
     pub(crate) fn raft_network(&self, net: Net) -> Net {
         self.raft.wrap_network(net)
+    }
+
+    /// Wraps the network for HTTP traffic, so that a `block_api` fault can stall it.
+    pub(crate) fn http_network(&self, net: Net) -> Net {
+        self.http.wrap_network(net)
+    }
+
+    /// Wraps a store, so that a `lose_store` fault can stall its requests.
+    pub(crate) fn store(&self, store: Store) -> Store {
+        self.store.wrap_store(store)
+    }
+
+    /// The bytes that have passed both networks since the previous call.
+    pub(crate) fn take_traffic(&self) -> u64 {
+        self.raft.take_bytes() + self.http.take_bytes()
+    }
+
+    /// Runs a part of a forager's session, except while a `cut_off_foragers` fault is active. That spares relayed ones.
+    pub(crate) async fn unless_cut_off(&self, is_relayed: bool, part: impl Future<Output = ()> + Unpin) {
+        if is_relayed { part.await } else { self.foragers.pass(part).await }
+    }
+
+    /// Keeps [`Faults::leader_task_released`] from returning while the returned future runs.
+    pub(crate) fn stall_leader_task(&self) -> impl Future<Output = ()> + use<> {
+        let gate = self.leader_task.clone();
+        async move {
+            let _closed = gate.close();
+            std::future::pending::<()>().await;
+        }
+    }
+
+    pub(crate) async fn leader_task_released(&self) {
+        self.leader_task.opened().await;
     }
 
     /// A random id of this process, so that a resent request cannot inject a fault into a restarted queen.
@@ -87,6 +133,7 @@ impl Faults {
         kind: FaultKind,
         duration: Duration,
         requested_at: Instant,
+        replica: &Replica,
     ) -> Option<FaultView> {
         let mut latest = self.lock();
         if latest.as_ref().map_or(number != 1, |last| last.is_active() || number != last.number + 1) {
@@ -97,11 +144,15 @@ impl Faults {
         if let Some(gate) = &gate {
             gate.reset();
         }
+        let stalled = (kind == FaultKind::StallReplication).then(|| replica.clone());
+        let replica = stalled.clone();
+        let hold_entries = move |holds| replica.iter().for_each(|replica| replica.health().hold_entries(holds));
         self.env.spawn(async move {
             let fault = async {
                 sleep_until(start).await;
                 tracing::warn!(%drill, fault = kind.as_str(), ?duration, "injecting a drill fault");
                 let _closed = gate.as_deref().map(Gate::close);
+                hold_entries(true);
                 if let Some(fault) = process_fault(kind, duration) {
                     let _ = signals.try_send(fault); // full only if the host program ignores process faults
                 }
@@ -112,9 +163,11 @@ impl Faults {
                 _ = healed => "healed",
                 () = fault => "expired",
             };
+            hold_entries(false);
             tracing::info!(%drill, fault = kind.as_str(), "drill fault {ending}");
         });
-        let injected = Injected { drill, number, kind, delay: start - requested_at, heal_on_drop: Some(heal_on_drop) };
+        let injected =
+            Injected { drill, number, kind, delay: start - requested_at, stalled, heal_on_drop: Some(heal_on_drop) };
         Some(self.view(latest.insert(injected)))
     }
 
@@ -147,12 +200,19 @@ impl Faults {
             kind: fault.kind,
             delay_us: u64::try_from(fault.delay.as_micros()).unwrap_or(u64::MAX),
             active: fault.is_active(),
-            held_traffic: self.gate(fault.kind).is_some_and(|gate| gate.has_stalled_traffic()),
+            held_traffic: self.gate(fault.kind).is_some_and(|gate| gate.has_stalled_traffic())
+                || fault.stalled.as_ref().is_some_and(|replica| replica.health().has_held_entries()),
         }
     }
 
     fn gate(&self, kind: FaultKind) -> Option<&Arc<Gate>> {
-        let gates = [(FaultKind::Isolate, &self.raft), (FaultKind::DelayCanaries, &self.canaries)];
+        let gates = [
+            (FaultKind::Isolate, &self.raft),
+            (FaultKind::DelayCanaries, &self.canaries),
+            (FaultKind::BlockApi, &self.http),
+            (FaultKind::CutOffForagers, &self.foragers),
+            (FaultKind::LoseStore, &self.store),
+        ];
         gates.into_iter().find_map(|(of, gate)| (of == kind).then_some(gate))
     }
 
@@ -166,6 +226,13 @@ fn process_fault(kind: FaultKind, duration: Duration) -> Option<ProcessFault> {
         FaultKind::Kill => Some(ProcessFault::Kill),
         FaultKind::Restart | FaultKind::LoseDisk => Some(ProcessFault::Restart),
         FaultKind::Pause => Some(ProcessFault::Pause(duration)),
-        FaultKind::Isolate | FaultKind::DelayCanaries | FaultKind::Unrecognized | _ => None,
+        FaultKind::Isolate
+        | FaultKind::DelayCanaries
+        | FaultKind::BlockApi
+        | FaultKind::CutOffForagers
+        | FaultKind::StallReplication
+        | FaultKind::LoseStore
+        | FaultKind::Unrecognized
+        | _ => None,
     }
 }

@@ -12,6 +12,7 @@ mod config;
 mod convert;
 mod events;
 mod faults;
+mod health;
 mod history;
 mod leader;
 mod metrics;

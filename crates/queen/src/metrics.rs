@@ -18,6 +18,7 @@ use std::time::Duration;
 
 use antfarm_model::{CostClass, Epoch, Series, WallTime};
 use antfarm_replication::ElectionCause;
+use antfarm_replication::health::Flaw;
 use antfarm_scheduler::{Ending, InstanceState, RejectReason, RunOutcome, RunRecord, SkipReason};
 use antfarm_store::Usage;
 use axum::http::StatusCode;
@@ -292,6 +293,9 @@ impl Metrics {
         gauges::add(&mut page, shared, &status);
         let help = "Time without a message from the leader after which this queen reports it as failed.";
         page.gauge("antfarm_leader_silence_limit_seconds", help, shared.replica.silence_limit());
+        let health = shared.replica.health().assessment().members.remove(&status.member).unwrap_or_default();
+        let flaws = Flaw::ALL.map(|flaw| (flaw.as_str(), u64::from(health.flaws.contains(&flaw))));
+        page.gauges("antfarm_queen_flaws", "1 for each flaw that makes this queen less fit to lead.", "flaw", flaws);
         files::add(&mut page, shared);
         shared.replica.read(|state| schedules::add(&mut page, state, WallTime(shared.env.wall_ms())));
         shared.replica.read(|state| drills::add(&mut page, state, WallTime(shared.env.wall_ms())));

@@ -10,6 +10,8 @@ use antfarm_model::MemberId;
 use axum::body::Body;
 use axum::extract::Request;
 use axum::http::{HeaderMap, HeaderName, HeaderValue, Method, Uri, Version, header};
+use futures_util::FutureExt;
+use futures_util::future::join_all;
 use http_body_util::{BodyExt, Limited};
 use hyper::client::conn::http1::{SendRequest, handshake};
 use hyper_util::rt::TokioIo;
@@ -39,6 +41,22 @@ pub(crate) struct Report {
 }
 
 impl Shared {
+    /// Runs `task` for each other member with its HTTP address, and starts all anew when the members change. Returns
+    /// when the replica stops.
+    pub(crate) async fn for_each_peer<F: Future<Output = ()>>(&self, task: impl Fn(MemberId, String) -> F) {
+        let mut changes = self.replica.members();
+        loop {
+            let mut members = changes.borrow_and_update().clone();
+            members.remove(&self.config.id);
+            let tasks = join_all(members.into_iter().map(|(id, member)| task(id, member.http)));
+            tokio::select! {
+                biased;
+                changed = changes.changed() => if changed.is_err() { return },
+                () = tasks.then(|_| std::future::pending()) => {}
+            }
+        }
+    }
+
     /// Requests the status of another member.
     pub(crate) async fn request_report(&self, id: MemberId, address: &str, time_limit: Duration) -> Option<Report> {
         let began = self.env.wall_ms();
@@ -61,7 +79,7 @@ impl Shared {
         time_limit: Duration,
     ) -> Option<T> {
         let member = *self.replica.members().borrow().iter().find(|(_, member)| member.http == address)?.0;
-        let response = self.read_from(member, (Method::GET, path), time_limit).await?;
+        let response = self.read_from(member, (Method::GET, path), &HeaderMap::new(), time_limit).await?;
         let body = timeout(time_limit, Limited::new(response.into_body(), MAX_RESPONSE_BYTES).collect()).await.ok()?;
         serde_json::from_slice(&body.ok()?.to_bytes()).ok()
     }
@@ -72,12 +90,14 @@ impl Shared {
         &self,
         member: MemberId,
         (method, path): (Method, &str),
+        headers: &HeaderMap,
         time_limit: Duration,
     ) -> Option<hyper::Response<hyper::body::Incoming>> {
         let (to, method) = (&self.destination(member)?, &method);
         let send = |sender: Option<SendRequest<Body>>| async move {
-            let (mut sender, request) =
+            let (mut sender, mut request) =
                 (sender?, Request::builder().method(method).uri(path).body(Body::empty()).ok()?);
+            request.headers_mut().clone_from(headers);
             let response = sender.send_request(readdressed(request, &to.address)?).await.ok()?;
             self.pool.keep(to, sender);
             Some(response)

@@ -117,7 +117,7 @@ impl Queen {
         let (log, files, clock) = (engine.clone(), disk.clone(), env.clone());
         log.time_syncs(Box::new(move || clock.monotonic()));
         let faults = Faults::new(env.clone());
-        let peers = if options.drills_enabled { faults.raft_network(net.clone()) } else { net.clone() };
+        let (names, peers, net) = (net.clone(), faults.raft_network(net.clone()), faults.http_network(net));
         let tls = options.start_tls(&env, &config);
         let tls = tls.map_err(|error| StartError::Listen {
             address: config.http.clone(),
@@ -131,7 +131,7 @@ impl Queen {
         let replica = consensus.within(async move {
             Replica::start_with_options::<R>(replicated, theirs, peers, engine, disk, &snapshots, max_level).await
         });
-        start_services(env, (net, tls), log, files, replica.await?, (config, options), faults).await
+        start_services(env, (net, names, tls), log, files, replica.await?, (config, options), faults).await
     }
 }
 
@@ -140,7 +140,7 @@ impl Queen {
 #[inline(never)]
 fn start_services(
     env: Env,
-    (net, tls): (Net, Option<Tls>),
+    (net, names, tls): (Net, Net, Option<Tls>),
     log: Arc<dyn LogEngine>,
     disk: Arc<dyn Disk>,
     replica: Replica,
@@ -163,11 +163,12 @@ fn start_services(
             alarms: Alarms::default(),
             capacity: Capacity::new(env.clone(), replica.clone()),
             settings: ClusterSettings::new(&config, &options),
-            store: StoreHandle::open(&options, &env),
+            store: StoreHandle::open(&options, &env, &faults),
             config,
             options,
             env: env.clone(),
             net,
+            names,
             tls,
             log,
             pool: Pool::default(),
@@ -184,6 +185,7 @@ fn start_services(
         let sampler = Sampler::start(shared.clone(), disk).await;
         env.spawn(until_stopped(sampler.run(), stop.subscribe()));
         env.spawn(until_stopped(alarms::run(shared.clone()), stop.subscribe()));
+        env.spawn(until_stopped(crate::health::run(shared.clone()), stop.subscribe()));
         env.spawn(until_stopped(history::follow_leaders(shared.clone()), stop.subscribe()));
         env.spawn(until_stopped(store::run(shared.clone()), stop.subscribe()));
         let (ended, leader_ended) = oneshot::channel();
@@ -276,6 +278,19 @@ impl QueenHandle {
     /// caller should then start it again with the same data. That happens only with `repair.enabled`.
     pub fn awaits_restart(&self) -> bool {
         self.shared.replica.awaits_admission() == Some(Waiting::ForRestart)
+    }
+
+    /// Whether this queen's data is damaged, gone or wrong, and a healthy majority would repair the queen. The caller
+    /// should then start it again with an empty data directory. That happens only with `repair.enabled`.
+    #[doc(hidden)]
+    pub fn should_repair(&self) -> bool {
+        self.shared.replica.health().assessment().should_repair
+    }
+
+    /// For simulations: the leader task is stuck for as long as the returned future runs.
+    #[doc(hidden)]
+    pub fn stall_leader_task(&self) -> BoxFuture<'static, ()> {
+        Box::pin(self.shared.faults.stall_leader_task())
     }
 
     /// The members' roles in repairs, as this queen sees them.

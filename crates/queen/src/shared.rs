@@ -34,6 +34,8 @@ pub(crate) struct Parts {
     pub(crate) env: Env,
     /// The network, wrapped in TLS if `tls` is set.
     pub(crate) net: Net,
+    /// The network without any wrapper, which knows about failed name lookups.
+    pub(crate) names: Net,
     pub(crate) tls: Option<Tls>,
     pub(crate) pool: Pool,
     /// The Raft log, used here only for statistics. Only the replica writes to it.
@@ -67,6 +69,12 @@ impl Shared {
     /// The wall time of that publication, without a copy of every forager's liveness.
     pub(crate) fn published_wall(&self) -> Option<WallTime> {
         self.liveness.read().unwrap_or_else(PoisonError::into_inner).as_ref().map(|(_, now)| now.wall)
+    }
+
+    /// The cluster's time, which one wrong clock does not change. A follower estimates it from the members' clocks.
+    pub(crate) fn cluster_wall(&self) -> WallTime {
+        let estimate = || WallTime(self.env.wall_ms().saturating_add_signed(self.alarms.median_skew_ms()));
+        self.published_wall().unwrap_or_else(estimate)
     }
 
     pub(crate) fn new(parts: Parts) -> Self {

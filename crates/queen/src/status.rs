@@ -29,12 +29,14 @@ impl Shared {
         leads && !replica.has_lost_quorum()
     }
 
-    /// Whether commits reach this queen: it leads a quorum, or had recent contact with a leader.
+    /// Whether commits reach this queen: it leads a quorum, or had recent contact with a leader. Never if its data is
+    /// wrong or gone.
     pub(crate) fn is_receiving_commits(&self) -> bool {
         let replica = &self.replica;
         let is_recent = |ago| ago < MAX_SILENCE + replica.latency().failover();
         let leadership = *replica.leadership().borrow();
         match leadership {
+            _ if replica.health().is_barred() => false,
             Leadership::Leading { .. } => replica.quorum_acked().is_none_or(is_recent) || !replica.has_lost_quorum(),
             Leadership::Following { .. } => replica.leader_heard().is_some_and(is_recent),
         }

@@ -12,6 +12,7 @@ use antfarm_scheduler::AttemptId;
 use antfarm_store::{ConfigError, Store};
 
 use crate::config::QueenOptions;
+use crate::faults::Faults;
 pub(crate) use check::{Check, run};
 pub(crate) use reports::{ForagerReport, Reports, SharedReports};
 
@@ -28,8 +29,8 @@ pub(crate) struct StoreHandle {
 
 impl StoreHandle {
     /// Makes no request. An invalid configuration raises an alarm, and does not keep the queen from starting.
-    pub(crate) fn open(options: &QueenOptions, env: &Env) -> Self {
-        let opened = options.open_store(env);
+    pub(crate) fn open(options: &QueenOptions, env: &Env, faults: &Faults) -> Self {
+        let opened = options.open_store(env).map(|opened| opened.map(|store| faults.store(store)));
         let (status, detail) = match &opened {
             None => (StoreStatus::Unconfigured, check::UNCONFIGURED.to_owned()),
             Some(Ok(store)) => (StoreStatus::Unreachable, format!("{} has not responded yet", store.url())),
@@ -37,7 +38,7 @@ impl StoreHandle {
         };
         Self {
             opened,
-            backups: options.open_backup_store(env),
+            backups: options.open_backup_store(env).map(|store| faults.store(store)),
             latest: Mutex::new(Check { marker: None, status, detail }),
             reports: Mutex::default(),
         }

@@ -27,6 +27,10 @@ pub(crate) enum Kind {
     MembershipV3 = 9,
     /// The metadata of a snapshot with spares or repaired members.
     SnapshotHeadV3 = 10,
+    /// The log index at which this member's state was found to differ from the majority's.
+    Diverged = 11,
+    /// When this member replaced a voter, and which.
+    Repaired = 12,
     /// The first frame of a connection, sent by the connecting side.
     Hello = 16,
     /// The reply to `Hello`.

@@ -1,23 +1,26 @@
-//! Frees disk space on request: writes a snapshot early and purges all log entries that it covers.
+//! Tracks the latest snapshot, and writes one early on request, to free disk space or to replace a damaged one.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use antfarm_env::Env;
 use antfarm_model::LogIndex;
-use antfarm_storage::{SnapshotFiles, StorageError};
+use antfarm_storage::{SnapshotFile, SnapshotFiles, StorageError};
 use openraft::Raft;
 use tokio::sync::Notify;
 
 use crate::metrics::Metrics;
 use crate::state_machine::StateMachine;
-use crate::types::Types;
+use crate::types::{SnapshotMeta, Types};
 
 /// The minimum pause before a requested snapshot, as a multiple of the previous snapshot's duration.
 const PAUSE_FACTOR: u32 = 2;
 
 /// The additional pause after a snapshot that did not fit on the disk.
 const NO_ROOM_PAUSE: Duration = Duration::from_secs(2);
+
+/// Interval between checks of whether a requested snapshot has ended.
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Tracks a replica's disk usage and accepts requests to compact its log. Cheap to clone.
 #[derive(Debug, Clone)]
@@ -50,6 +53,12 @@ struct Progress {
     /// No snapshot is requested before this monotonic time.
     not_before: Duration,
     no_room: bool,
+    /// The latest snapshot. It is not read from the disk again, where it may be damaged or gone.
+    snapshot: Option<(SnapshotMeta, SnapshotFile)>,
+    /// Whether a transfer could not read the snapshot.
+    is_suspect: bool,
+    /// How many snapshots were written or skipped.
+    ended: u64,
 }
 
 impl Compaction {
@@ -94,6 +103,37 @@ impl Compaction {
         }
     }
 
+    /// Writes a snapshot even if no entry was applied since the last. Returns when it was written or skipped.
+    pub(crate) async fn write_snapshot(&self, raft: &Raft<Types, StateMachine>) {
+        let before = self.progress().ended;
+        while self.progress().ended == before {
+            if self.try_request_snapshot() && raft.trigger().snapshot().await.is_err() {
+                return;
+            }
+            tokio::time::sleep(POLL_INTERVAL).await;
+        }
+    }
+
+    pub(crate) fn snapshot(&self) -> Option<(SnapshotMeta, SnapshotFile)> {
+        self.progress().snapshot.clone()
+    }
+
+    /// Ignores a snapshot that an installed one has overtaken.
+    pub(crate) fn set_snapshot(&self, meta: &SnapshotMeta, file: &SnapshotFile) {
+        let mut progress = self.progress();
+        if progress.snapshot.as_ref().is_none_or(|(_, known)| known.index <= file.index) {
+            progress.snapshot = Some((meta.clone(), file.clone()));
+        }
+    }
+
+    pub(crate) fn suspect_snapshot(&self) {
+        self.progress().is_suspect = true;
+    }
+
+    pub(crate) fn take_suspicion(&self) -> bool {
+        std::mem::take(&mut self.progress().is_suspect)
+    }
+
     fn try_request_snapshot(&self) -> bool {
         let mut progress = self.progress();
         progress.snapshot_requested = self.0.env.monotonic() >= progress.not_before;
@@ -118,6 +158,7 @@ impl Compaction {
         let mut progress = self.progress();
         progress.not_before = self.0.env.monotonic() + took * PAUSE_FACTOR;
         progress.usage.partial_bytes = 0;
+        progress.ended += 1;
         match written {
             Some(bytes) => progress.usage.snapshot_bytes = bytes,
             None => progress.not_before += NO_ROOM_PAUSE,

@@ -1,5 +1,6 @@
 //! Implements the operations of `Replica` on openraft, behind a trait object.
 
+use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -22,6 +23,7 @@ use crate::durations::Durations;
 use crate::error::{ChangeError, Failure, NotLeading, ProposeError, TransferError};
 use crate::failover::Campaigns;
 use crate::feed::Feed;
+use crate::health::Flaw;
 use crate::levels::{self, SupportedLevels};
 use crate::member::{Member, RaftMember};
 use crate::membership::{Change, Changed};
@@ -69,6 +71,7 @@ pub(crate) trait Core: Send + Sync {
     /// The effective configuration, as a hint.
     fn membership(&self) -> Arc<StoredMembership>;
     fn context(&self) -> &Context;
+    fn repaired(&self) -> Option<(WallTime, MemberId)>;
     fn responds(&self) -> BoxFuture<'_, ()>;
     fn has_failed(&self) -> bool;
     fn failed(&self) -> BoxFuture<'_, Failure>;
@@ -116,6 +119,7 @@ impl Core for RaftCore {
                         retries += 1;
                         tokio::time::sleep(LEASE_RETRY_PAUSE).await;
                     }
+                    _ if self.context.health.is_barred() => return Err(NotLeading::NotLeader { leader: None }),
                     answer => return answer,
                 }
             }
@@ -210,6 +214,10 @@ impl Core for RaftCore {
 
     fn context(&self) -> &Context {
         &self.context
+    }
+
+    fn repaired(&self) -> Option<(WallTime, MemberId)> {
+        crate::repair::stored_repair(&*self.engine)
     }
 
     fn has_failed(&self) -> bool {
@@ -338,13 +346,17 @@ impl RaftCore {
         }
     }
 
-    /// Picks the target of a leadership transfer: `to`, or by default the voter with the longest log. The target must
-    /// respond first, because a leader accepts no writes once it has begun a transfer.
+    /// Picks the target of a leadership transfer: `to`, or by default the fittest voter with the longest log. The target
+    /// must respond first, because a leader accepts no writes once it has begun a transfer.
     async fn successor(&self, to: Option<MemberId>) -> Result<RaftId, TransferError> {
         let mut candidates = Vec::from_iter(self.metrics.voters());
         candidates.retain(|(id, _)| *id != self.id() && to.is_none_or(|to| id.member() == to));
-        let timing = &self.context.timing;
-        candidates.sort_by_cached_key(|(id, _)| (timing.is_following(*id), self.metrics.matched(*id)));
+        let Context { timing, health, .. } = &*self.context;
+        let worst_flaw = |id: &RaftId| health.flaws(id.member()).first().copied();
+        candidates.retain(|(id, _)| !worst_flaw(id).is_some_and(Flaw::bars_leading));
+        candidates.sort_by_cached_key(|(id, _)| {
+            (timing.is_following(*id), Reverse(worst_flaw(id).map(Reverse)), self.metrics.matched(*id))
+        });
         for (id, member) in candidates.iter().rev() {
             if self.responds(*id, member).await {
                 return Ok(*id);
@@ -373,10 +385,10 @@ impl RaftCore {
 
 /// Publishes the role, the leadership and the members from openraft's metrics, and reports openraft's fatal errors. The
 /// leadership of a member whose disk has stalled is published as lost, because openraft may be blocked on that disk and
-/// still report that it leads.
+/// still report that it leads. So is that of a member that must not lead.
 pub(crate) async fn watch_metrics(
     metrics: Metrics,
-    mut disk_stalled: watch::Receiver<bool>,
+    [mut disk_stalled, mut barred]: [watch::Receiver<bool>; 2],
     (role, leadership, members): (
         watch::Sender<Role>,
         watch::Sender<Leadership>,
@@ -389,7 +401,9 @@ pub(crate) async fn watch_metrics(
     loop {
         role.send_if_modified(|known| std::mem::replace(known, metrics.role()) != *known);
         let now = match metrics.leadership() {
-            Leadership::Leading { .. } if *disk_stalled.borrow_and_update() => Leadership::Following { leader: None },
+            Leadership::Leading { .. } if *disk_stalled.borrow() || *barred.borrow() => {
+                Leadership::Following { leader: None }
+            }
             now @ (Leadership::Leading { .. } | Leadership::Following { .. }) => now,
         };
         leadership.send_if_modified(|known| std::mem::replace(known, now) != now);
@@ -405,6 +419,7 @@ pub(crate) async fn watch_metrics(
             biased;
             changed = receiver.changed() => changed.is_ok(),
             Ok(()) = disk_stalled.changed() => true,
+            Ok(()) = barred.changed() => true,
         };
         if !changed {
             failure.send_replace(Some(metrics.failure().unwrap_or(Failure::Panicked)));

@@ -64,6 +64,9 @@ pub(crate) async fn take_over(
     request: TransferLeaderRequest<Types>,
 ) -> Result<TransferLeaderResponse<Types>, Fatal<Types>> {
     let not_flushed = TransferLeaderError::LogNotFlushed { expected: request.last_log_id().copied(), actual: None };
+    if *request.to_node_id() == context.identity.id.0 && context.health.is_barred() {
+        return Ok(Err(not_flushed)); // released peers know no better refusal
+    }
     let within = FLUSH_TIMEOUT.max(context.timing.election_min) + 2 * context.timing.latency().commit();
     timeout(within, raft.handle_transfer_leader(request)).await.unwrap_or(Ok(Err(not_flushed)))
 }
@@ -83,6 +86,8 @@ pub(crate) struct Failover {
     last_report: Option<(Vote, Duration)>,
     /// Set if this member reports the leader as failed because the leader is unresponsive, without proof of a crash.
     silence: Option<Silence>,
+    /// Whether this member reports the leader as failed because it is unfit and does not hand over.
+    finds_unfit: bool,
 }
 
 impl Failover {
@@ -107,6 +112,7 @@ impl Failover {
             probed: None,
             last_report: None,
             silence: None,
+            finds_unfit: false,
         }
     }
 
@@ -117,6 +123,7 @@ impl Failover {
         let mut votes = self.context.role.subscribe();
         let (found, mut silences) = watch::channel(None);
         self.context.tasks.spawn(silence::watch_leader(self.context.clone(), self.peers.clone(), found));
+        let mut overdue = self.context.health.overdue.subscribe();
         let mut wake = None;
         loop {
             let mut silence = None;
@@ -128,12 +135,27 @@ impl Failover {
                 }
                 changed = links.changed() => if changed.is_err() { return },
                 Ok(()) = silences.changed() => silence = *silences.borrow_and_update(),
+                Ok(()) = overdue.changed() => {}
                 changed = votes.changed() => if changed.is_err() { return },
                 () = sleep(wake.unwrap_or_default()), if wake.is_some() => {}
             }
             let Some((view, members)) = self.read_view().await else { return };
+            self.track_health(&view, *overdue.borrow_and_update());
             self.track_silence(&view, silence);
             wake = self.step(&view, &members).await;
+        }
+    }
+
+    /// Treats a leader like a silent one while its handover is overdue.
+    fn track_health(&mut self, view: &View, overdue: Option<u64>) {
+        let (term, follows) = (view.vote.leader_id.term, view.leader().is_some_and(|leader| leader != self.member));
+        if overdue != Some(term) || !follows {
+            if std::mem::take(&mut self.finds_unfit) {
+                self.election.withdraw();
+            }
+        } else if !self.election.has_detected_failure(view.vote) {
+            self.finds_unfit = true;
+            self.election.record_silent_leader(view.vote);
         }
     }
 
@@ -175,7 +197,9 @@ impl Failover {
         let now = self.context.env.monotonic();
         self.election.set_latency(self.context.timing.latency().commit());
         let decision = self.election.evaluate(view, now);
-        if let Decision::Campaign(reporters) = decision {
+        if let Decision::Campaign(reporters) = decision
+            && !self.context.health.is_barred()
+        {
             // A first report now could only give a later candidate its quorum.
             let has_reported = self.last_report.is_some_and(|(of, _)| of == view.vote);
             tokio::select! {
@@ -218,7 +242,7 @@ impl Failover {
                 }
                 found @ (ProbeResult::Refused | ProbeResult::Restarted) => {
                     tracing::info!(%leader, term = view.vote.leader_id.term, ?found, "the leader appears to be down");
-                    self.silence = None;
+                    (self.silence, self.finds_unfit) = (None, false);
                     return self.election.record_dead_leader(view.vote);
                 }
                 ProbeResult::Alive => return self.election.withdraw(),
@@ -230,7 +254,9 @@ impl Failover {
 
     /// Sends this member's failure report to all other members except the leader, without waiting for replies.
     fn send_report(&self, view: &View, members: &BTreeMap<u64, RaftMember>) {
-        let report = FailureReportV1 { vote: view.vote.into(), last: view.last.map(Into::into) };
+        // A member that must not lead reports no log, so that no candidate waits for it.
+        let last = view.last.filter(|_| !self.context.health.is_barred());
+        let report = FailureReportV1 { vote: view.vote.into(), last: last.map(Into::into) };
         let others = members.iter().filter(|(id, _)| **id != self.member && Some(**id) != view.leader());
         for (id, member) in others {
             let (peers, id, address) = (self.peers.clone(), RaftId(*id), member.raft.clone());
@@ -262,9 +288,15 @@ impl Failover {
             sync_ms = latency.sync.as_millis(),
             silence_limit_ms = silence.limit().as_millis(),
             "campaigning: a quorum reports that the leader is {}",
-            if self.silence.is_some() { "not responding" } else { "down" }
+            if self.silence.is_some() {
+                "not responding"
+            } else if self.finds_unfit {
+                "unfit"
+            } else {
+                "down"
+            }
         );
-        if self.silence.is_none() {
+        if self.silence.is_none() && !self.finds_unfit {
             self.campaigns.on_leader_crash(&view.vote);
         }
         let request = TransferLeaderRequest::new(view.vote, self.member, view.last);

@@ -39,6 +39,11 @@ impl Levels {
         stored.map_or(FeatureLevel::V1, FeatureLevel).min(self.supported)
     }
 
+    /// False if this replica stands in for an older release in a test.
+    pub(crate) fn reports_health(&self) -> bool {
+        self.supported == FeatureLevel::LATEST
+    }
+
     /// Durably stores the level agreed at bootstrap, because all members may be killed before the first leader commits
     /// it.
     pub(crate) async fn set_initial(&self, level: FeatureLevel) -> Result<(), StorageError> {

@@ -5,6 +5,8 @@
 //! frames over a [`Net`](antfarm_env::Net). This crate's `DESIGN.md` states what is durable when.
 
 pub mod backup;
+#[doc(hidden)]
+pub mod bad_entry;
 mod blocking;
 mod bootstrap;
 mod checkpoints;
@@ -22,6 +24,8 @@ mod failover;
 mod feed;
 #[cfg(test)]
 mod fuzz;
+#[doc(hidden)]
+pub mod health;
 mod identity;
 mod levels;
 mod lineage;
@@ -36,6 +40,7 @@ mod regressions;
 mod repair;
 mod replica;
 mod runtime;
+mod scrub;
 mod simulated_runtime;
 mod snapshot;
 mod start;
@@ -75,8 +80,10 @@ pub use raft_id::split_raft_id;
 pub use record::{StoredVote, stored_vote, term_of_record};
 pub use regressions::LogRegression;
 #[doc(hidden)]
-pub use repair::{MemberRole, Redundancy, RepairConfig, Waiting};
+pub use repair::{MemberRole, Redundancy, RepairConfig, Waiting, majority_would_repair};
 pub use replica::{ConfirmedLeadership, Pending, Replica};
+#[doc(hidden)]
+pub use scrub::Scrubbed;
 pub use simulated_runtime::{SimulatedRuntime, TaskOwner};
 pub use status::{Leadership, MemberStatus, ReplicaStatus};
 pub use timing::{Latency, SilenceLimit};

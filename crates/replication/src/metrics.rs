@@ -120,6 +120,11 @@ impl Metrics {
         self.read(|metrics| matched(metrics, member))
     }
 
+    /// The last entry that is both committed and in this member's log.
+    pub(crate) fn applicable(&self) -> LogIndex {
+        self.read(|metrics| index(metrics.local_committed))
+    }
+
     /// The highest commit index seen so far. openraft's `cluster_committed` is non-monotonic, because a new leader's
     /// value can be lower than its predecessor's.
     fn commit_index(&self, metrics: &RaftMetrics<Types>) -> LogIndex {

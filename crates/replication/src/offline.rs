@@ -10,12 +10,13 @@ use std::io;
 use std::sync::Arc;
 
 use antfarm_env::Env;
-use antfarm_model::{FeatureLevel, MemberId, Name, Span};
+use antfarm_model::{FeatureLevel, LogIndex, MemberId, Name, Span};
 use antfarm_scheduler::{RestorePlan, State};
 use antfarm_storage::{Fact, LogEngine, SnapshotFiles, StorageError};
 use futures_util::future::BoxFuture;
 use sha2::{Digest, Sha256};
 
+use crate::bad_entry::BadEntry;
 use crate::identity::Identity;
 use crate::log_store::durable;
 use crate::member::{Member, RaftMember};
@@ -66,6 +67,14 @@ pub enum OfflineError {
     /// A snapshot or an entry cannot be read or written.
     #[error(transparent)]
     Data(#[from] io::Error),
+    /// An entry cannot be applied.
+    #[doc(hidden)]
+    #[error(transparent)]
+    BadEntry(#[from] BadEntry),
+    /// The entries that were to be left out begin before this index.
+    #[doc(hidden)]
+    #[error("the entries before index {0} are in the snapshot and cannot be left out; try another queen, or a backup")]
+    InSnapshot(LogIndex),
 }
 
 impl Store {

@@ -17,12 +17,12 @@ mod repairer;
 
 use std::time::Duration;
 
-pub use admission::Waiting;
 pub(crate) use admission::{Admission, await_admission, needs_admission};
+pub use admission::{Waiting, majority_would_repair};
 pub(crate) use describer::Describer;
 pub(crate) use events::events;
 pub use redundancy::{MemberRole, Redundancy};
-pub(crate) use repairer::Repairer;
+pub(crate) use repairer::{REPAIRED, Repairer, stored_repair};
 
 /// The settings for self-repair and spares. Those of the leader apply.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

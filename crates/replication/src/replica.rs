@@ -21,12 +21,14 @@ use crate::disk_watch::DiskWatch;
 use crate::error::{ChangeError, Failure, NotLeading, ProposeError, StartError, TransferError};
 use crate::failover::ElectionCause;
 use crate::feed::{Feed, Outcomes};
+use crate::health::Health;
 use crate::levels::SupportedLevels;
 use crate::member::Member;
 use crate::membership::{Change, Changed, raft_id};
 use crate::regressions::LogRegression;
 use crate::repair::{Redundancy, RepairConfig, Waiting};
 use crate::runtime::Hooks;
+use crate::scrub::{Scrubbed, Scrubber};
 use crate::status::{Leadership, ReplicaStatus};
 use crate::timing::{Latency, SilenceLimit};
 use crate::transport::{ForeignQueen, check_not_foreign};
@@ -39,6 +41,7 @@ pub struct Replica {
     pub(crate) compaction: Compaction,
     pub(crate) checkpoints: Checkpoints,
     pub(crate) disk_watch: DiskWatch,
+    pub(crate) scrubber: Arc<Scrubber>,
 }
 
 /// A confirmed leadership: a quorum acknowledged the term, and all entries of earlier terms are applied.
@@ -204,6 +207,30 @@ impl Replica {
     /// Digests of this replica's state, for comparison with other replicas.
     pub fn checkpoints(&self) -> &Checkpoints {
         &self.checkpoints
+    }
+
+    /// The checks that decide whether this member is fit to lead, and the health of all members.
+    #[doc(hidden)]
+    pub fn health(&self) -> &Health {
+        &self.core.context().health
+    }
+
+    /// Verifies the log and the latest snapshot at full speed, and rewrites the snapshot if it is damaged.
+    #[doc(hidden)]
+    pub async fn scrub(&self) -> Scrubbed {
+        self.scrubber.scrub_now().await
+    }
+
+    /// The damage for which this process last rewrote its snapshot, and when, on the monotonic clock.
+    #[doc(hidden)]
+    pub fn rewritten_snapshot(&self) -> Option<(String, Duration)> {
+        self.scrubber.rewritten()
+    }
+
+    /// When this member took a voter's place in a repair, and whose. After a lost disk, that is its own id.
+    #[doc(hidden)]
+    pub fn repaired(&self) -> Option<(WallTime, MemberId)> {
+        self.core.repaired()
     }
 
     /// How long pending log writes have waited without any of them becoming durable.

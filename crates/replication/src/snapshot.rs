@@ -72,7 +72,9 @@ pub(crate) fn begin(files: &SnapshotFiles, meta: &SnapshotMeta) -> io::Result<Sn
 /// Opens a snapshot file and reads its metadata. If a newer snapshot has just replaced the file, opens the newer one.
 pub(crate) fn open(files: &SnapshotFiles, file: &SnapshotFile) -> io::Result<(SnapshotMeta, SnapshotReader)> {
     let reader = match files.load(file) {
-        Err(error) if error.is_not_found() => files.latest().and_then(|latest| files.load(&latest.ok_or(error)?)),
+        Err(error) if error.is_not_found() => {
+            files.latest().and_then(|latest| files.load(&latest.filter(|it| it.index > file.index).ok_or(error)?))
+        }
         other => other,
     };
     let reader = reader.map_err(io::Error::other)?;
@@ -181,6 +183,7 @@ impl RaftSnapshotBuilder<Types> for SnapshotBuilder {
             return Ok(RaftSnapshot { meta: SnapshotMeta::default(), snapshot: SnapshotContent::Skipped });
         };
         self.times.add(took);
+        self.compaction.set_snapshot(&meta, &file);
         tracing::info!(index = file.index, bytes, ms = took.as_millis(), "snapshot written");
         Ok(RaftSnapshot { meta, snapshot: SnapshotContent::File(file) })
     }

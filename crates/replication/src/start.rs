@@ -20,6 +20,7 @@ use crate::election::{Timer, Voter};
 use crate::error::{Failure, StartError};
 use crate::failover::{self, Campaigns, Failover};
 use crate::feed::Feed;
+use crate::health::{Health, Monitor};
 use crate::identity::{Identity, PeerDisks};
 use crate::levels::Levels;
 use crate::lineage::Lineage;
@@ -32,6 +33,7 @@ use crate::regressions::Regressions;
 use crate::repair::{Admission, Describer, RepairConfig, Repairer, await_admission, needs_admission};
 use crate::replica::Replica;
 use crate::runtime::Hooks;
+use crate::scrub::Scrubber;
 use crate::state_machine::StateMachine;
 use crate::status::Leadership;
 use crate::tasks::Tasks;
@@ -90,11 +92,11 @@ async fn assemble(
         lineage: Lineage::default(),
         regressions: Regressions::default(),
         role: watch::Sender::default(),
+        health: Health::new(env.clone()),
     });
     let members = watch::Sender::new(BTreeMap::new());
     let peers = Arc::new(Peers::new(context.clone(), members.subscribe()));
     let gate = Gate::new(context.clone(), disk_stalled.subscribe());
-    let network = NetworkFactory { context: context.clone(), peers: peers.clone(), files: files.clone(), gate };
     let process_start = ProcessStartV1 { started_after_term: engine.vote().map_or(Ok(0), |vote| term_of(&vote))? };
     let log = LogStore::open(engine.clone(), env, config.entries_bytes()).map_err(|error| stored(&error))?;
     let (env, floor, supported) = (context.env.clone(), config.snapshot_floor_bytes, context.levels.supported);
@@ -102,6 +104,13 @@ async fn assemble(
         StateMachine::new(feed.clone(), files.clone(), env, floor, removed, context.lineage.clone(), supported);
     let (snapshots, stalls, drafting) = (machine.snapshots.clone(), machine.stalls.clone(), machine.drafting.clone());
     let (compaction, checkpoints) = (machine.compaction.clone(), machine.checkpoints.clone());
+    let network = NetworkFactory {
+        context: context.clone(),
+        peers: peers.clone(),
+        files: files.clone(),
+        compaction: compaction.clone(),
+        gate,
+    };
     let log = log.timed_by(context.timing.last_sync.clone());
     let raft = Raft::<Types, _>::build(id.0, raft_config, network, log, machine);
     let raft = raft.await.map_err(|fatal| stored(&fatal))?;
@@ -129,20 +138,39 @@ async fn assemble(
         drafting,
         config,
     });
+    tasks.spawn(Monitor::new(core.clone(), checkpoints.clone(), disk_watch.clone(), repair.enabled).run());
+    let scrubber = Arc::new(Scrubber::new(core.clone(), files.clone(), compaction.clone()));
+    tasks.spawn(scrubber.clone().run());
     let hints = (context.role.clone(), core.leadership.clone(), core.members.clone());
-    tasks.spawn(watch_metrics(metrics, disk_stalled.subscribe(), hints, members.clone(), core.failure.clone()));
+    let obstacles = [disk_stalled.subscribe(), context.health.barred.subscribe()];
+    tasks.spawn(watch_metrics(metrics, obstacles, hints, members.clone(), core.failure.clone()));
     tasks.spawn(disk_watch.clone().run(core.config.disk_stall_limit(), disk_stalled.clone()));
+    tasks.spawn(transport::ping_members(context.clone(), core.peers.clone(), members.subscribe()));
+    let handler = start_elections(&core, files, process_start, disk_stalled.subscribe(), repair);
+    tasks.spawn(transport::serve(listener, Arc::new(handler)));
+    spawn_membership_tasks(&core, repair);
+    Ok(Replica { core, feed, compaction, checkpoints, disk_watch, scrubber })
+}
+
+/// Spawns the tasks that campaign, and returns the handler for the peers' requests.
+fn start_elections(
+    core: &Arc<RaftCore>,
+    files: SnapshotFiles,
+    process_start: ProcessStartV1,
+    disk_stalled: watch::Receiver<bool>,
+    repair: RepairConfig,
+) -> Handler {
+    let (context, raft, tasks) = (core.context.clone(), core.raft.clone(), &core.context.tasks);
     let (failure_reports, received_reports) = mpsc::channel(failover::MAX_QUEUED_REPORTS);
     let failover =
         Failover::new(context.clone(), core.peers.clone(), raft.clone(), received_reports, core.campaigns.clone());
     tasks.spawn(failover.run());
     let voter = Arc::new(Voter::new(context.clone(), raft.clone()));
     tasks.spawn(Timer::new(context.clone(), raft.clone(), voter.clone()).run());
-    tasks.spawn(transport::ping_members(context.clone(), core.peers.clone(), members.subscribe()));
-    let handler = Handler {
+    Handler {
         voter,
         describer: Describer { core: core.clone(), is_enabled: repair.enabled },
-        disk_stalled: disk_stalled.subscribe(),
+        disk_stalled,
         context,
         raft,
         files,
@@ -152,10 +180,7 @@ async fn assemble(
         campaigns: core.campaigns.clone(),
         drafting: core.drafting.clone(),
         connections: Mutex::default(),
-    };
-    tasks.spawn(transport::serve(listener, Arc::new(handler)));
-    spawn_membership_tasks(&core, repair);
-    Ok(Replica { core, feed, compaction, checkpoints, disk_watch })
+    }
 }
 
 /// Spawns the tasks that enter the cluster if necessary, repair it, and detect this member's removal.

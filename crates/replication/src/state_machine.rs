@@ -7,12 +7,13 @@ use std::time::Duration;
 use antfarm_env::Env;
 use antfarm_model::{FeatureLevel, LogIndex, MemberId};
 use antfarm_planted::{Bug, planted};
-use antfarm_scheduler::{CodecError, Entry, Position};
+use antfarm_scheduler::{CodecError, Position};
 use antfarm_storage::SnapshotFiles;
 use futures_util::{Stream, TryStreamExt};
 use openraft::storage::{EntryResponder, RaftStateMachine};
 use openraft::{EntryPayload, OptionalSend};
 
+use crate::bad_entry::{Applying, BadEntry};
 use crate::blocking::may_block;
 use crate::checkpoints::Checkpoints;
 use crate::compaction::Compaction;
@@ -105,8 +106,8 @@ impl StateMachine {
                 self.since_snapshot += bytes.len() as u64;
                 let began = self.env.monotonic();
                 // An entry that cannot be decoded is never skipped: the error stops this replica.
-                let entry = Entry::decode(&bytes).map_err(invalid)?;
-                entry.check_supported(self.supported).map_err(invalid)?;
+                let applying = Applying::begin(position.index);
+                let entry = applying.decode(&bytes, self.supported).map_err(BadEntry::into_advice)?;
                 let mut drafts = self.drafting.drafts_for(&entry);
                 let waited = self.env.monotonic().saturating_sub(began);
                 let (outcome, removed) = self.feed.apply(position, &entry, &mut drafts);
@@ -251,6 +252,7 @@ impl RaftStateMachine<Types> for StateMachine {
                 self.env.blocking(move || writer.into_inner().finish()).await.map_err(io::Error::other)?
             }
         };
+        self.compaction.set_snapshot(meta, &file);
         let files = self.files.clone();
         let (state, bytes) = self.env.blocking(move || snapshot::read_state(&files, &file)).await?;
         if state.feature_level() > self.supported {
@@ -272,6 +274,9 @@ impl RaftStateMachine<Types> for StateMachine {
     }
 
     async fn get_current_snapshot(&mut self) -> io::Result<Option<RaftSnapshot>> {
+        if let Some((meta, file)) = self.compaction.snapshot() {
+            return Ok(Some(RaftSnapshot { meta, snapshot: SnapshotContent::File(file) }));
+        }
         let Some(file) = may_block(|| self.files.latest()).map_err(io::Error::other)? else { return Ok(None) };
         let (meta, _) = may_block(|| snapshot::open(&self.files, &file))?;
         Ok(Some(RaftSnapshot { meta, snapshot: SnapshotContent::File(file) }))

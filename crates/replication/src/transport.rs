@@ -17,6 +17,7 @@ mod frame;
 #[cfg(test)]
 mod fuzz;
 mod gate;
+mod health;
 mod hello;
 mod incoming;
 mod inquiry;
@@ -38,7 +39,7 @@ pub use foreign::ForeignQueen;
 pub(crate) use foreign::check_not_foreign;
 pub(crate) use gate::Gate;
 pub(crate) use hello::Refusal;
-pub(crate) use inquiry::{DescriptionV3, SenderV3, admit, inquire};
+pub(crate) use inquiry::{DescriptionV3, SenderV3, admit, inquire, inquire_as};
 pub(crate) use join::{JoinResponse, try_join};
 pub(crate) use leader_contact::LeaderContact;
 pub(crate) use levels::request_level;

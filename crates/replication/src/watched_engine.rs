@@ -107,6 +107,14 @@ impl LogEngine for WatchedEngine {
         self.engine.queue()
     }
 
+    fn check_files(&self) -> Result<(), StorageError> {
+        self.engine.check_files()
+    }
+
+    fn scrub(&self, cursor: u64) -> Result<Option<u64>, StorageError> {
+        self.engine.scrub(cursor)
+    }
+
     fn time_syncs(&self, clock: Clock) {
         self.engine.time_syncs(clock);
     }

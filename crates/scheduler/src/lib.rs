@@ -53,6 +53,8 @@ pub use state::{
     RunOutcome, RunRecord, RunTotals, ScheduleEvent, ScheduleRecord, Settings, Shape, SkipReason, Stamp, Times, Token,
     ToolQuarantine, ToolUsage, VerdictKind,
 };
+#[doc(hidden)]
+pub use storage::decode_graph;
 pub use storage::{LoadError, Snapshot};
 
 // The following exports are for Antfarm's own crates, and may change in any release.

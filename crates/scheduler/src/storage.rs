@@ -4,5 +4,6 @@ mod codec;
 mod feature_level;
 mod snapshot;
 
-pub(crate) use codec::{decode_graph, encode_workflow};
+pub use codec::decode_graph;
+pub(crate) use codec::encode_workflow;
 pub use snapshot::{LoadError, Snapshot};

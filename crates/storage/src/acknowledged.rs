@@ -6,6 +6,7 @@
 //! fewer losses.
 
 use std::path::Path;
+use std::sync::Arc;
 
 use crate::disk::{Disk, DiskFile, write_atomically};
 use crate::error::{Damage, Item, StorageError};
@@ -18,7 +19,8 @@ const BYTES: usize = 16;
 const VERSION: u8 = 1;
 
 /// The open `acknowledged` file.
-pub(crate) struct Acknowledged(Box<dyn DiskFile>);
+#[derive(Clone)]
+pub(crate) struct Acknowledged(Arc<dyn DiskFile>);
 
 impl Acknowledged {
     /// Opens the file in an engine's directory. Fails if the file records a later write than `found`, the number of the
@@ -38,7 +40,11 @@ impl Acknowledged {
         if acknowledged > found {
             return Err(StorageError::damaged(folder, Damage::Lost { acknowledged, found }));
         }
-        Ok(Self(file))
+        Ok(Self(file.into()))
+    }
+
+    pub(crate) fn check_linked(&self) -> Result<(), StorageError> {
+        self.0.check_linked()
     }
 
     /// Records that all writes up to `number` are about to be acknowledged.

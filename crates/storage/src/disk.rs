@@ -75,6 +75,10 @@ pub trait Disk: Send + Sync + 'static {
         None
     }
 
+    /// Asks the system to drop its cached copy of a file, so that the next read comes from the device.
+    #[doc(hidden)]
+    fn evict(&self, _path: &Path) {}
+
     /// Removes all permissions of group and others from a file or folder. Does nothing on a disk without permissions.
     fn make_private(&self, _path: &Path) -> Result<(), StorageError> {
         Ok(())
@@ -131,6 +135,12 @@ pub trait DiskFile: Send + Sync {
 
     /// Makes the content and the file length durable.
     fn sync(&self) -> Result<(), StorageError>;
+
+    /// Fails with "not found" unless the path that was opened still leads to this file.
+    #[doc(hidden)]
+    fn check_linked(&self) -> Result<(), StorageError> {
+        Ok(())
+    }
 }
 
 /// An exclusive lock, held until it is dropped.
@@ -146,4 +156,17 @@ pub(crate) fn read_full(file: &mut dyn DiskReader, buffer: &mut [u8]) -> Result<
         }
     }
     Ok(filled)
+}
+
+/// Reads `length` bytes at `offset`, or fewer if the file ends first.
+pub(crate) fn read_range(file: &dyn DiskFile, offset: u64, length: usize) -> Result<Vec<u8>, StorageError> {
+    let (mut bytes, mut filled) = (vec![0; length], 0);
+    while filled < length {
+        match file.read_at(offset + filled as u64, &mut bytes[filled..])? {
+            0 => break,
+            more => filled += more,
+        }
+    }
+    bytes.truncate(filled);
+    Ok(bytes)
 }

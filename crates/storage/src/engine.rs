@@ -139,6 +139,19 @@ pub trait LogEngine: Send + Sync + 'static {
     /// is room.
     fn queue(&self) -> QueueLength;
 
+    /// Checks that the log's files were neither deleted nor replaced. It reads little, so it can run every second.
+    #[doc(hidden)]
+    fn check_files(&self) -> Result<(), StorageError> {
+        Ok(())
+    }
+
+    /// Reads a small part of the log from the disk and verifies it. A pass starts with `cursor` 0, and continues with
+    /// the returned cursor until that is `None`. An error does not stop the engine.
+    #[doc(hidden)]
+    fn scrub(&self, _cursor: u64) -> Result<Option<u64>, StorageError> {
+        Ok(None)
+    }
+
     /// Starts timing syncs with the clock. Later calls are ignored, as are all calls on an engine without a disk.
     fn time_syncs(&self, _clock: Clock) {}
 

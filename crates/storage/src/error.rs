@@ -4,6 +4,8 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use rustix::io::Errno;
+
 use crate::engine_name::EngineName;
 
 /// Why a storage operation failed. Cheap to clone, because one failure is returned to many callers.
@@ -188,6 +190,27 @@ impl StorageError {
     /// Wraps `self` in `Failed`, which all later operations return once this error has stopped an engine or journal.
     pub(crate) fn into_failed(self) -> Self {
         if matches!(self, Self::Failed { .. }) { self } else { Self::Failed { cause: Arc::new(self) } }
+    }
+
+    /// The error for an open file that is no longer the one at its path.
+    pub(crate) fn replaced(path: &Path) -> Self {
+        Self::io(path, "looking for", io::Error::new(io::ErrorKind::NotFound, "it was deleted or replaced"))
+    }
+
+    /// Describes data that is corrupt, unreadable or gone, without a remedy. `None` for an error that says nothing about
+    /// the data, such as a lack of file descriptors.
+    #[doc(hidden)]
+    pub fn data_loss(&self) -> Option<String> {
+        match self {
+            Self::Damaged { path, what } => Some(format!("{} is damaged: {what}", path.display())),
+            Self::Io { path, .. } if self.is_not_found() => Some(format!("{} was deleted or replaced", path.display())),
+            Self::Io { source, .. } => (Errno::from_io_error(source) == Some(Errno::IO)).then(|| self.to_string()),
+            Self::OtherEngine { .. }
+            | Self::Locked { .. }
+            | Self::Failed { .. }
+            | Self::OutOfOrder { .. }
+            | Self::TooLarge { .. } => None,
+        }
     }
 
     /// Whether the file or directory does not exist.

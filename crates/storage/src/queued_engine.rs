@@ -38,6 +38,7 @@ pub struct QueuedEngine {
     queue: Arc<Queue>,
     store: Arc<dyn Store>,
     syncs: Arc<SyncTimer>,
+    acknowledged: Acknowledged,
     writer: Writer,
 }
 
@@ -61,6 +62,12 @@ pub(crate) trait Store: Send + Sync + 'static {
     /// Implements [`LogEngine::read`]. Each store decides how long to lock the in-memory view while it locates stored
     /// records.
     fn read(&self, queue: &Queue, from: u64, to: u64, max_bytes: usize) -> Result<Vec<Record>, StorageError>;
+
+    /// Implements [`LogEngine::check_files`].
+    fn check_files(&self) -> Result<(), StorageError>;
+
+    /// Implements [`LogEngine::scrub`].
+    fn scrub(&self, cursor: u64) -> Result<Option<u64>, StorageError>;
 }
 
 impl QueuedEngine {
@@ -85,7 +92,14 @@ impl QueuedEngine {
     fn new(opened: Opened<'_>) -> (Self, WriteLoop) {
         let Opened { folder, view, store, writer, acknowledged, syncs } = opened;
         let queue = Arc::new(Queue::new(view));
-        let engine = Self { folder: folder.to_owned(), queue, store, syncs, writer: Writer::Thread(None) };
+        let engine = Self {
+            folder: folder.to_owned(),
+            queue,
+            store,
+            syncs,
+            acknowledged: acknowledged.clone(),
+            writer: Writer::Thread(None),
+        };
         (engine, WriteLoop { writer, acknowledged })
     }
 
@@ -150,6 +164,14 @@ impl LogEngine for QueuedEngine {
 
     fn queue(&self) -> QueueLength {
         queue_length(self.queue.state().bytes)
+    }
+
+    fn check_files(&self) -> Result<(), StorageError> {
+        self.store.check_files().and_then(|()| self.acknowledged.check_linked())
+    }
+
+    fn scrub(&self, cursor: u64) -> Result<Option<u64>, StorageError> {
+        self.store.scrub(cursor)
     }
 
     fn time_syncs(&self, clock: Clock) {

@@ -20,6 +20,7 @@ mod metadata;
 mod operation;
 mod recovery;
 mod scan;
+mod scrub;
 mod writer;
 
 #[cfg(test)]
@@ -36,6 +37,7 @@ use crate::engine::Record;
 use crate::engine_name::EngineName;
 use crate::queued_engine::{Opened, Queue, QueuedEngine, Store};
 use crate::segment_engine::locations::Locations;
+use crate::segment_engine::scrub::Scrub;
 use crate::segment_engine::writer::{SEGMENT_BYTES, Writer};
 use crate::sync_times::SyncTimer;
 
@@ -76,6 +78,7 @@ impl SegmentEngine {
         let found = recovery::recover(disk.as_ref(), folder)?;
         let acknowledged = Acknowledged::open(disk.as_ref(), folder, found.end)?;
         let (locations, syncs) = (Arc::new(Mutex::new(found.locations)), Arc::new(SyncTimer::default()));
+        let scrub = Scrub::new(Arc::clone(&disk), Arc::clone(&locations));
         let writer = Box::new(Writer {
             disk,
             folder: folder.to_owned(),
@@ -87,7 +90,7 @@ impl SegmentEngine {
             chain: found.chain,
             current: None,
         });
-        let store = Arc::new(Segments { locations, _lock: lock });
+        let store = Arc::new(Segments { locations, scrub, _lock: lock });
         start(Opened { folder, view: found.view, store, writer, acknowledged, syncs })
     }
 }
@@ -95,6 +98,7 @@ impl SegmentEngine {
 /// Reads records from the segments, and holds the directory lock.
 struct Segments {
     locations: Arc<Mutex<Locations>>,
+    scrub: Scrub,
     _lock: Box<dyn DiskLock>,
 }
 
@@ -115,5 +119,13 @@ impl Store for Segments {
         drop(state);
         let stored = stored.into_iter().map(|(length, located)| located.read(length));
         stored.chain(recent.into_iter().map(Ok)).collect()
+    }
+
+    fn check_files(&self) -> Result<(), StorageError> {
+        self.scrub.check_files()
+    }
+
+    fn scrub(&self, cursor: u64) -> Result<Option<u64>, StorageError> {
+        self.scrub.step(cursor)
     }
 }

@@ -6,6 +6,7 @@ mod checkpoint;
 mod data_file;
 mod records;
 mod recovery;
+mod scrub;
 mod store;
 mod value;
 mod writer;
@@ -26,6 +27,7 @@ use crate::engine_name::EngineName;
 use crate::error::{Damage, Item};
 use crate::queued_engine::{Opened, Queue, QueuedEngine, Store};
 use crate::sled_engine::checkpoint::SyncFile;
+use crate::sled_engine::scrub::Scrub;
 use crate::sled_engine::store::SledStore;
 use crate::sled_engine::writer::Writer;
 use crate::sync_times::SyncTimer;
@@ -40,6 +42,7 @@ pub struct SledEngine;
 struct Shared {
     /// Write-locked while stored records are removed or replaced, and read-locked while they are read.
     removal: RwLock<()>,
+    scrub: Scrub,
     store: SledStore,
 }
 
@@ -65,7 +68,7 @@ impl SledEngine {
         let recovered = catch_unwind(AssertUnwindSafe(|| recovery::recover(&store)));
         let (view, write_number) = recovered.map_err(|_| StorageError::damaged(folder, Damage::Engine))??;
         let acknowledged = Acknowledged::open(&SystemDisk, folder, write_number)?;
-        let shared = Arc::new(Shared { removal: RwLock::new(()), store });
+        let shared = Arc::new(Shared { removal: RwLock::new(()), scrub: Scrub::open(&store)?, store });
         let writer = Box::new(Writer::new(Arc::clone(&shared), write_number, view.bounds()));
         QueuedEngine::with_thread(Opened { folder, view, store: shared, writer, acknowledged, syncs })
     }
@@ -107,5 +110,13 @@ impl Store for Shared {
         let mut records = self.stored(extent.from, &lengths)?;
         records.extend(recent);
         Ok(records)
+    }
+
+    fn check_files(&self) -> Result<(), StorageError> {
+        self.scrub.check_files(&self.store)
+    }
+
+    fn scrub(&self, cursor: u64) -> Result<Option<u64>, StorageError> {
+        self.scrub.step(&self.store, cursor)
     }
 }

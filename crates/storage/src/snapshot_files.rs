@@ -81,6 +81,19 @@ impl SnapshotFiles {
         SnapshotReader::open(self.disk.as_ref(), snapshot)
     }
 
+    /// Like [`SnapshotFiles::load`], but reads from the device rather than the system's cache.
+    #[doc(hidden)]
+    pub fn load_uncached(&self, snapshot: &SnapshotFile) -> Result<SnapshotReader, StorageError> {
+        self.disk.evict(&snapshot.path);
+        self.load(snapshot)
+    }
+
+    /// Creates the directory again if it was deleted.
+    #[doc(hidden)]
+    pub fn create_folder(&self) -> Result<(), StorageError> {
+        self.disk.create_folders(&self.folder)
+    }
+
     /// Removes all snapshots but the latest, to free space. A reader that has a removed snapshot open can finish
     /// reading it.
     pub fn remove_older(&self) -> Result<(), StorageError> {

@@ -69,6 +69,13 @@ impl Store {
         Self { backend, url: name.into(), env, memory: Memory::new(), pool: Pool::default() }
     }
 
+    /// Passes all requests through the backend that `wrap` returns.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn wrapped(self, wrap: impl FnOnce(Arc<dyn Backend>) -> Arc<dyn Backend>) -> Self {
+        Self { backend: wrap(self.backend), ..self }
+    }
+
     /// The store's URL.
     pub fn url(&self) -> &str {
         &self.url

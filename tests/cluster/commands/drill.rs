@@ -19,12 +19,20 @@ fn all_drills_pass(engine: &str) {
     let command =
         Command::antfarm(run.into_iter().chain(page.to_str())).env("TMPDIR", temporary.to_str().expect("UTF-8"));
     let report = command.within(Duration::from_mins(5)).run().exits(0).json();
-    assert_eq!((&report["passed"], &report["trials"]), (&true.into(), &11.into()), "{report}");
+    assert_eq!((&report["passed"], &report["trials"]), (&true.into(), &15.into()), "{report}");
     assert_eq!((&report["lost_writes"], &report["duplicate_starts"]), (&0.into(), &0.into()), "{report}");
     assert!(report["acknowledged_writes"].as_u64() >= Some(10) && report["write_gap"]["max_ms"].as_f64() > Some(0.0));
-    for name in
-        ["transfer", "kill-leader", "pause-leader", "isolate-leader", "rolling-restart", "stale-leader", "lose-disk"]
-    {
+    for name in [
+        "transfer",
+        "kill-leader",
+        "pause-leader",
+        "isolate-leader",
+        "rolling-restart",
+        "stale-leader",
+        "lose-disk",
+        "block-leader-api",
+        "stall-replication",
+    ] {
         let drill = drill(&report, name);
         assert!(
             drill["terms"].as_u64() >= Some(1) && drill["first_assignment"]["max_ms"].as_f64() > Some(0.0),
@@ -57,7 +65,7 @@ fn long_check_every_drill_passes_on_the_segments_storage_engine() {
 #[test]
 fn listing_drills_and_a_dry_run_need_no_cluster() {
     let list = Command::antfarm(["drill", "list", "--json"]).run().exits(0).json();
-    assert_eq!(list["drills"].as_array().map(Vec::len), Some(12));
+    assert_eq!(list["drills"].as_array().map(Vec::len), Some(16));
     assert_eq!(drill(&list, "lose-quorum")["needs"][0], "--local");
     assert_eq!(drill(&list, "lose-disk")["needs"][2], "repair.enabled");
     let plan = Command::antfarm(["drill", "run", "manual", "transfer", "--local", "--dry-run", "--json"])

@@ -1,5 +1,7 @@
 //! Backup, restore and recovery, as docs/backup.md describes them.
 
+mod bad_data;
+mod bad_entry;
 mod review;
 mod self_repair;
 mod under_load;

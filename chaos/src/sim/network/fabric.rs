@@ -13,7 +13,7 @@ use tokio::sync::mpsc;
 use tokio::time::Instant;
 
 use super::Host;
-use super::link::{Impairment, Link, Shape};
+use super::link::{Filter, Impairment, Link, Shape};
 use super::pipe::{Next, Pipe};
 use super::stream::End;
 use crate::random::Random;
@@ -85,6 +85,19 @@ impl Fabric {
     /// Undoes one call of `cut` for the same direction.
     pub(in crate::sim) fn heal(&self, from: Host, to: Host) {
         self.state().heal(from, to);
+    }
+
+    pub(in crate::sim) fn add_filter(&self, from: Host, to: Host, filter: Filter) {
+        self.state().link(from, to).filters.push(filter);
+    }
+
+    /// Removes the filters of all links, none of which may be cut.
+    pub(in crate::sim) fn remove_filters(&self) {
+        let mut state = self.state();
+        let filtered = state.links.iter_mut().filter_map(|(ends, link)| link.filters.drain(..).next().map(|_| *ends));
+        for (from, to) in filtered.collect::<Vec<_>>() {
+            state.heal(from, to);
+        }
     }
 
     /// The number of chunks and connection attempts from `from` to `to` that were blocked by a cut.
@@ -162,12 +175,12 @@ impl Fabric {
     // Socket operations.
 
     /// Whether a connection can be opened. The handshake needs both directions.
-    pub(super) fn reaches(&self, from: Host, to: Host) -> bool {
+    pub(super) fn reaches(&self, from: Host, to: Host, address: &str) -> bool {
         let mut state = self.state();
         let open = |state: &mut State, from, to| {
             let link = state.link(from, to);
-            link.blocked += u64::from(link.cuts > 0);
-            link.cuts == 0
+            link.blocked += u64::from(link.drops(address, 0));
+            !link.drops(address, 0)
         };
         open(&mut state, from, to) && open(&mut state, to, from) && !state.powered_off.contains(&to)
     }
@@ -187,8 +200,8 @@ impl Fabric {
         let listener = state.listeners.get(address).cloned().ok_or_else(refused)?;
         let (there, back) = (state.next, state.next + 1);
         state.next += 2;
-        state.pipes.insert(there, Pipe::new(from, to, back));
-        state.pipes.insert(back, Pipe::new(to, from, there));
+        state.pipes.insert(there, Pipe::new(from, to, address, back));
+        state.pipes.insert(back, Pipe::new(to, from, address, there));
         state.counts.connections += 1;
         state.remember(there, address);
         drop(state);
@@ -287,8 +300,8 @@ impl State {
         let Some(pipe) = self.pipes.get(&id) else { return };
         let (from, to, last_at) = (pipe.from, pipe.to, pipe.last_at);
         let waits = pipe.chunks.back().is_some_and(|chunk| chunk.at.is_none());
-        let link = self.link(from, to);
-        let at = if waits || link.cuts > 0 {
+        let link = self.links.entry((from, to)).or_default();
+        let at = if waits || link.drops(&pipe.server, bytes.len()) {
             link.blocked += 1;
             None
         } else {

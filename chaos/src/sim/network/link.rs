@@ -42,11 +42,21 @@ pub(in crate::sim) struct Impairment {
     pub(in crate::sim) lost_percent: u64,
 }
 
+/// Drops a part of the traffic in one direction, as a firewall rule or a wrong MTU does.
+#[derive(Debug, Clone, Default)]
+pub(in crate::sim) struct Filter {
+    /// Only connections to this address are affected; `None` for all.
+    pub(in crate::sim) server: Option<String>,
+    /// A write of this size or more stalls its connection. With zero, no connection opens either.
+    pub(in crate::sim) min_bytes: usize,
+}
+
 /// The network path from one host to another, in one direction.
 #[derive(Debug, Default)]
 pub(super) struct Link {
     /// The number of active cuts.
     pub(super) cuts: u32,
+    pub(super) filters: Vec<Filter>,
     pub(super) impairment: Impairment,
     pub(super) shape: Shape,
     /// The time at which the send queue becomes empty.
@@ -58,6 +68,13 @@ pub(super) struct Link {
 }
 
 impl Link {
+    /// Whether a write of this size is lost on a connection to `server`.
+    pub(super) fn drops(&self, server: &str, bytes: usize) -> bool {
+        let applies =
+            |filter: &Filter| bytes >= filter.min_bytes && filter.server.as_ref().is_none_or(|it| it == server);
+        self.cuts > 0 || self.filters.iter().any(applies)
+    }
+
     pub(super) fn max_chunk_bytes(&self) -> usize {
         if self.shape.nanos_per_byte > 0 { CHUNK_BYTES } else { usize::MAX }
     }

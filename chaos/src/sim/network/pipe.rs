@@ -18,6 +18,8 @@ const MAX_BYTES: usize = 256 << 10;
 pub(super) struct Pipe {
     pub(super) from: Host,
     pub(super) to: Host,
+    /// The address that was dialed.
+    pub(super) server: String,
     /// The id of the pipe for the other direction.
     pub(super) twin: u64,
     pub(super) chunks: VecDeque<Chunk>,
@@ -55,10 +57,11 @@ pub(super) enum Next {
 }
 
 impl Pipe {
-    pub(super) fn new(from: Host, to: Host, twin: u64) -> Self {
+    pub(super) fn new(from: Host, to: Host, server: &str, twin: u64) -> Self {
         Self {
             from,
             to,
+            server: server.to_owned(),
             twin,
             chunks: VecDeque::new(),
             bytes: 0,

@@ -62,7 +62,7 @@ pub struct FaultView {
     pub delay_us: u64,
     /// Whether the fault has neither expired nor been healed.
     pub active: bool,
-    /// Whether an `isolate` or `delay_canaries` fault has stalled any traffic.
+    /// Whether the fault has stalled any traffic. Always false for a fault of the whole process.
     pub held_traffic: bool,
 }
 

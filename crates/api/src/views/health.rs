@@ -49,3 +49,43 @@ pub struct Checkpoint {
     /// The digest in hexadecimal.
     pub digest: String,
 }
+
+/// The health of all members, as the responding queen knows it.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub struct ClusterHealth {
+    /// The members whose recent reports this queen has. Queens older than 0.3.0 send none.
+    pub members: Vec<MemberHealth>,
+    /// Why the current leader was elected, if that is known.
+    pub leader_change: Option<String>,
+}
+
+/// What one member can do.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub struct MemberHealth {
+    /// The member id.
+    pub id: u64,
+    /// The other members that it reaches at their Raft address, also with large messages.
+    pub reaches_raft: Vec<u64>,
+    /// The other members that it reaches at their HTTP address, also with large messages.
+    pub reaches_http: Vec<u64>,
+    /// The foragers that reach it directly or through a proxy.
+    pub foragers: u32,
+    /// The foragers that reach it only through another queen.
+    pub relayed_foragers: u32,
+    /// What makes it less fit to lead than another queen, the worst first, such as `api` or `replication`.
+    pub flaws: Vec<String>,
+}
+
+/// The result of verifying one queen's files.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub struct Scrubbed {
+    /// The member id.
+    pub member: u64,
+    /// The damage that remains; null if the files are intact now.
+    pub damage: Option<String>,
+    /// The damage that the queen removed by writing a new snapshot.
+    pub repaired: Option<String>,
+}

@@ -4,11 +4,13 @@ mod backup;
 mod backup_source;
 mod backups;
 mod decide;
+mod health;
 mod inspect;
 mod members;
 mod offline;
 mod readdress;
 mod recover;
+mod replay;
 pub(crate) mod restore;
 mod review;
 
@@ -16,7 +18,7 @@ use std::time::Duration;
 
 use antfarm_client::Client;
 use antfarm_client::api::AlarmName;
-use antfarm_client::views::{Alarm, ClusterDetails, ClusterStatus, ClusterView, Redundancy};
+use antfarm_client::views::{Alarm, ClusterDetails, ClusterHealth, ClusterStatus, ClusterView, Redundancy};
 use antfarm_model::Span;
 use clap::{Args, Subcommand};
 use serde_json::json;
@@ -59,6 +61,12 @@ enum Command {
     /// rules out a rollback. Foragers and clients can be upgraded before or after.
     #[command(after_long_help = include_str!("../help/cluster-upgrade.txt"))]
     Upgrade,
+    /// Verify the files of every queen now
+    ///
+    /// Queens also do this by themselves, slowly. Run it before you take a queen away, so that the others are known to
+    /// be intact. A damaged snapshot is rewritten from memory.
+    #[command(after_long_help = include_str!("../help/cluster-scrub.txt"))]
+    Scrub,
     Backup(backup::Backup),
     Backups(backups::Backups),
     #[command(flatten)]
@@ -93,7 +101,7 @@ struct Status {
 #[derive(Debug, Args)]
 #[command(after_long_help = include_str!("../help/cluster-transfer.txt"))]
 struct Transfer {
-    /// Member id of the new leader; defaults to the responding voter with the longest log
+    /// Member id of the new leader; defaults to the fittest voter with the longest log
     #[arg(long, value_name = "ID")]
     to: Option<u64>,
 }
@@ -125,6 +133,7 @@ impl Cluster {
             Command::Promote(promote) => promote.run(&client, console).await,
             Command::Spare(spare) => spare.run(&client, console).await,
             Command::Remove(remove) => remove.run(&client, console).await,
+            Command::Scrub => health::scrub(&client, global, console).await,
             Command::Upgrade => {
                 let upgraded = client.upgrade().await?;
                 console.result(&upgraded, || match (upgraded.previous_feature_level, upgraded.feature_level) {
@@ -142,6 +151,14 @@ impl Cluster {
     }
 }
 
+/// The result of `status --json`.
+#[derive(serde::Serialize)]
+struct Shown<'a> {
+    #[serde(flatten)]
+    details: &'a ClusterDetails,
+    health: Option<&'a ClusterHealth>,
+}
+
 impl Status {
     async fn run(&self, client: &Client, console: &Console) -> anyhow::Result<Exit> {
         let mut details = client.cluster_details().await?;
@@ -155,8 +172,12 @@ impl Status {
             goal = goal.or(end_of_leaders_log(&details.status.cluster));
         }
         let status = &details.status;
-        console
-            .result(&details, || format!("{}\n{}{}", summary(&details), listing(&details), alarms(&status.alarms)))?;
+        // The status is still worth showing if its queen has stopped responding since.
+        let health = client.cluster_health().await.ok().flatten();
+        console.result(&Shown { details: &details, health: health.as_ref() }, || {
+            let links = health.as_ref().map(health::links).unwrap_or_default();
+            format!("{}\n{}{links}{}", summary(&details, health.as_ref()), listing(&details), alarms(&status.alarms))
+        })?;
         if status.cluster.leader.is_none() {
             let repair = status.alarms.iter().find(|alarm| alarm.name() == AlarmName::RepairPending);
             console.info(if let Some(alarm) = repair {
@@ -255,7 +276,7 @@ fn survives(Redundancy { failure_tolerance, spares, self_repair, .. }: &Redundan
     format!("{failures} (spares: {spares}, self-repair: {})", if *self_repair { "on" } else { "off" })
 }
 
-fn summary(ClusterDetails { status, redundancy }: &ClusterDetails) -> String {
+fn summary(ClusterDetails { status, redundancy }: &ClusterDetails, health: Option<&ClusterHealth>) -> String {
     let cluster = &status.cluster;
     let ready = &cluster.ready;
     let epoch = status.restore_base.unwrap_or(0).saturating_add(cluster.term);
@@ -264,6 +285,7 @@ fn summary(ClusterDetails { status, redundancy }: &ClusterDetails) -> String {
         ("cluster", cluster.cluster_id.clone()),
         ("uid", or_dash(status.cluster_uid.as_ref())),
         ("leader", leader.unwrap_or_else(|| "none".to_owned())),
+        ("elected", or_dash(health.and_then(|it| it.leader_change.as_ref()).filter(|_| cluster.leader.is_some()))),
         ("applied", format!("{} of {} committed entries", cluster.applied_index, cluster.commit_index)),
         ("state", format!("{} (digest)", cluster.state_digest)),
         ("ready", format!("{} cpu, {} io, {} model", ready.cpu, ready.io, ready.model)),

@@ -8,6 +8,7 @@ use antfarm_env::{Env, Net, SystemEnvironment, TcpNetwork};
 use antfarm_model::FeatureLevel;
 use antfarm_queen::{ProcessFault, QueenConfig, QueenHandle, QueenOptions};
 
+use antfarm_replication::bad_entry::BadEntry;
 use antfarm_replication::{Failure, SystemRuntime};
 use antfarm_storage::{Disk, SystemDisk};
 use anyhow::Context;
@@ -15,7 +16,7 @@ use clap::{Args, Subcommand};
 use tokio::signal::unix::{SignalKind, signal};
 
 use crate::daemon::{self, DaemonArgs, Orphaned};
-use crate::daemon::{data_dir, huge_pages, lost_disk, notify, process_fault, process_name};
+use crate::daemon::{bad_data, data_dir, huge_pages, lost_disk, notify, process_fault, process_name};
 use crate::exit::Exit;
 use crate::interrupts::Interrupts;
 
@@ -67,6 +68,7 @@ impl Queen {
                 tracing::warn!("{warning}");
             }
             config.limits.connections = cap_connections(config.limits.connections);
+            explain_panics();
             let orphaned = run.daemon.orphaned();
             daemon::block_on(serve(run, config, options, orphaned))
         })
@@ -104,21 +106,12 @@ async fn serve(run: &Run, config: QueenConfig, options: QueenOptions, mut orphan
     let lock = data_dir::acquire(&config.data_dir).context("cannot use the queen's data directory (`data_dir`)")?;
     data_dir::complete_replacement(&config.data_dir).context("cannot complete an interrupted restore")?;
     antfarm_queen::Queen::make_room(&disk, &config.data_dir).context("cannot free space on the full disk")?;
-    let engine = data_dir::open_log(&config.data_dir, config.storage.engine).context("cannot open the log")?;
-    let (env, net) = (Env::new(SystemEnvironment::current()), Net::new(TcpNetwork));
     let directory = config.data_dir.clone();
-    let consensus = daemon::start_consensus_runtime()?;
     std::mem::forget(lock); // consensus may write until the process exits
-    let started = antfarm_queen::Queen::start_with_options::<SystemRuntime>(
-        env,
-        consensus,
-        engine,
-        disk,
-        net,
-        (config, options),
-        FeatureLevel::LATEST,
-    );
-    let queen = started.await.context("cannot start the queen")?;
+    let queen = match start(disk, config.clone(), options.clone()).await {
+        Ok(queen) => queen,
+        Err(error) => return Err(bad_data::repair_or(error, &config, &options).await),
+    };
     tracing::info!(http = queen.http_address(), "queen started");
     if let Some(warning) = profile::warning() {
         tracing::warn!("{warning}");
@@ -129,6 +122,7 @@ async fn serve(run: &Run, config: QueenConfig, options: QueenOptions, mut orphan
         never = notify::feed_watchdog(async || queen.responds().await) => match never {},
         restarting = until_restart(run, &queen, &directory) => restart = restarting.map(|()| true)?,
         () = lost_disk::delete_after_repair(directory.clone(), &queen) => {}
+        error = bad_data::repair_when_due(&directory, &queen) => return Err(error),
         failure = queen.failed() => if queen.awaits_restart() {
             restart = true;
         } else {
@@ -153,6 +147,32 @@ async fn serve(run: &Run, config: QueenConfig, options: QueenOptions, mut orphan
         return Err(process_fault::restart());
     }
     Ok(Exit::Done)
+}
+
+async fn start(disk: Arc<dyn Disk>, config: QueenConfig, options: QueenOptions) -> anyhow::Result<QueenHandle> {
+    let engine = data_dir::open_log(&config.data_dir, config.storage.engine).context("cannot open the log")?;
+    let (env, net) = (Env::new(SystemEnvironment::current()), Net::new(TcpNetwork));
+    let started = antfarm_queen::Queen::start_with_options::<SystemRuntime>(
+        env,
+        daemon::start_consensus_runtime()?,
+        engine,
+        disk,
+        net,
+        (config, options),
+        FeatureLevel::LATEST,
+    );
+    started.await.context("cannot start the queen")
+}
+
+/// Makes a panic in `apply` name its log entry and the way out.
+fn explain_panics() {
+    let report = std::panic::take_hook();
+    std::panic::set_hook(Box::new(move |panic| {
+        report(panic);
+        if let Some(bad) = BadEntry::of_panic(panic) {
+            tracing::error!("{}", bad.advice());
+        }
+    }));
 }
 
 /// By default SIGHUP would kill the queen, and systemd would take that for a clean exit.

@@ -154,10 +154,11 @@ fn open_store(data_dir: &Path, engine: EngineKind) -> Result<Store, StorageError
     Ok(Store::new(open_log(data_dir, engine)?, SnapshotFiles::open(Arc::new(SystemDisk), &data_dir.join(SNAPSHOTS))?))
 }
 
-/// Completes a replacement of the log and snapshots that was committed as `incoming-N` or requested by a drill, if any.
-/// The directory must be locked.
+/// Completes a replacement of the log and snapshots that was committed as `incoming-N` or requested by the queen, if
+/// any. The directory must be locked.
 pub(crate) fn complete_replacement(data_dir: &Path) -> anyhow::Result<()> {
     super::lost_disk::set_aside(data_dir)?;
+    super::bad_data::set_aside(data_dir)?;
     for name in SystemDisk.list(data_dir)? {
         let Some(number) = name.strip_prefix(INCOMING) else { continue };
         let (incoming, replaced) = (data_dir.join(&name), data_dir.join(format!("{REPLACED}{number}")));
@@ -171,6 +172,18 @@ pub(crate) fn complete_replacement(data_dir: &Path) -> anyhow::Result<()> {
         fs::remove_dir(&incoming).with_context(|| format!("cannot remove {}", incoming.display()))?;
     }
     Ok(())
+}
+
+/// If the directory `request` exists, moves the log and the snapshots into it, renames it to `kept`, and returns true.
+pub(super) fn move_requested(data_dir: &Path, request: &str, kept: &str) -> anyhow::Result<bool> {
+    let request = data_dir.join(request);
+    if !request.exists() {
+        return Ok(false);
+    }
+    for part in [LOG, SNAPSHOTS].into_iter().filter(|part| data_dir.join(part).exists()) {
+        rename(&data_dir.join(part), &request.join(part))?;
+    }
+    rename(&request, &data_dir.join(kept)).map(|()| true)
 }
 
 pub(super) fn rename(from: &Path, to: &Path) -> anyhow::Result<()> {

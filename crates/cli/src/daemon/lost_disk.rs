@@ -12,7 +12,7 @@ use antfarm_queen::QueenHandle;
 use antfarm_storage::{Disk, SystemDisk};
 use anyhow::ensure;
 
-use super::data_dir::{LOG, SNAPSHOTS, rename};
+use super::data_dir::move_requested;
 
 const LOSING: &str = "losing";
 const SET_ASIDE: &str = "set-aside";
@@ -29,13 +29,8 @@ pub(crate) fn request(data_dir: &Path) -> anyhow::Result<()> {
 
 /// Carries out a request, if there is one. The directory must be locked.
 pub(super) fn set_aside(data_dir: &Path) -> anyhow::Result<()> {
-    let (losing, kept) = (data_dir.join(LOSING), data_dir.join(SET_ASIDE));
-    if losing.exists() {
-        for part in [LOG, SNAPSHOTS].into_iter().filter(|part| data_dir.join(part).exists()) {
-            rename(&data_dir.join(part), &losing.join(part))?;
-        }
-        rename(&losing, &kept)?;
-        tracing::warn!(path = %kept.display(), "set this queen's data aside for a drill");
+    if move_requested(data_dir, LOSING, SET_ASIDE)? {
+        tracing::warn!(path = %data_dir.join(SET_ASIDE).display(), "set this queen's data aside for a drill");
     }
     Ok(())
 }
@@ -66,6 +61,7 @@ fn is_repaired(queen: &QueenHandle) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::daemon::data_dir::{LOG, SNAPSHOTS};
 
     #[test]
     fn setting_data_aside_can_be_completed_after_a_crash_and_never_overwrites_earlier_data() {

@@ -172,7 +172,7 @@ impl Cluster {
 
     /// Applies the member list and settings in a queen's welcome. Returns the sender's epoch if it is the leader.
     pub(super) fn learn_from_welcome(&mut self, session: SessionNo, welcome: &Welcome) -> Option<Epoch> {
-        self.sessions.welcomed(session, welcome.member);
+        self.sessions.welcomed(session, welcome);
         // A follower's settings may be out of date.
         if welcome.leading || self.sessions.leader().is_none() {
             self.heartbeat_interval =

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use antfarm_model::{Epoch, MemberId, Name, ProtocolLevel};
-use antfarm_protocol::{AttemptUsage, Extension, ForagerMessage, Goodbye, MemberAddress};
+use antfarm_protocol::{AttemptUsage, Extension, ForagerMessage, Goodbye, MemberAddress, Welcome};
 use antfarm_storage::QueueLength;
 use tokio::sync::mpsc;
 
@@ -159,10 +159,12 @@ impl Sessions {
     }
 
     /// Records the queen's id. If two addresses reach the same queen, the older session is kept.
-    pub(super) fn welcomed(&mut self, session: SessionNo, member: MemberId) {
+    pub(super) fn welcomed(&mut self, session: SessionNo, welcome: &Welcome) {
+        let member = welcome.member;
         let is_duplicate = self.open.iter().any(|(other, open)| *other < session && open.member == Some(member));
         let Some(welcomed) = self.open.get_mut(&session) else { return };
         welcomed.member = Some(member);
+        self.connectors.context().routes().learn(&welcomed.address, welcome);
         if is_duplicate {
             self.connectors.add_alias(welcomed.address.clone(), member);
         } else {

@@ -8,13 +8,13 @@ use antfarm_env::Env;
 use antfarm_model::{Name, ProtocolLevel, TokenSecret};
 use antfarm_planted::{Bug, planted};
 use antfarm_protocol::{Extension, Goodbye};
-use futures_util::future::OptionFuture;
 use tokio::sync::{Notify, mpsc, oneshot, watch};
 
 use crate::config::QueenAddress;
 use crate::session::pump::{Pump, pump};
 use crate::session::reachability::Reachability;
-use crate::session::socket::{ConnectError, Connection, connect};
+use crate::session::relay::{Routes, direct_again, through_another_queen};
+use crate::session::socket::{ConnectError, Connection, connect, connect_padded};
 use crate::session::watchdog::Watchdog;
 use crate::session::{Dialer, Event, OUTGOING_EXTENSIONS, OUTGOING_MESSAGES, Outgoing, SessionNo};
 
@@ -68,9 +68,14 @@ pub(crate) struct Context {
     pub(crate) refused: watch::Sender<Option<Name>>,
     /// Tracks connection failures across all addresses, to warn when no queen is reachable.
     pub(crate) reachability: Mutex<Reachability>,
+    pub(crate) routes: Mutex<Routes>,
 }
 
 impl Context {
+    pub(crate) fn routes(&self) -> MutexGuard<'_, Routes> {
+        self.routes.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
     fn reachability(&self) -> MutexGuard<'_, Reachability> {
         self.reachability.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -85,17 +90,18 @@ impl Context {
 
 /// A guard that records a session as open until it is dropped, which also happens when the session's task is cancelled.
 struct OpenSession<'a> {
+    address: &'a QueenAddress,
     context: &'a Context,
     opened_at: Duration,
     was_stable: bool,
 }
 
 impl<'a> OpenSession<'a> {
-    fn new(address: &QueenAddress, context: &'a Context) -> Self {
+    fn new(address: &'a QueenAddress, context: &'a Context) -> Self {
         if context.reachability().opened() {
             tracing::info!(queen = %address, "connected to a queen");
         }
-        Self { context, opened_at: context.env.monotonic(), was_stable: true }
+        Self { address, context, opened_at: context.env.monotonic(), was_stable: true }
     }
 
     /// Ends the session, and returns whether it lasted at least `STABLE_AFTER`.
@@ -108,6 +114,7 @@ impl<'a> OpenSession<'a> {
 impl Drop for OpenSession<'_> {
     fn drop(&mut self) {
         self.context.reachability().closed(self.was_stable);
+        self.context.routes().closed(self.address);
     }
 }
 
@@ -138,32 +145,44 @@ impl Connector {
 async fn reconnect_forever(address: &QueenAddress, context: &Context) {
     let mut backoff = MIN_BACKOFF;
     loop {
-        let mut pause = None;
+        let mut connection = tokio::select! {
+            biased;
+            direct = connect_directly(address, context, &mut backoff) => direct,
+            relayed = through_another_queen(address, context) => relayed,
+        };
+        let session = OpenSession::new(address, context);
+        while let Some(replacement) = serve(connection, address, context).await {
+            connection = replacement;
+        }
+        let pause = tokio::time::sleep(REDIAL_PAUSE);
+        if session.close() {
+            backoff = MIN_BACKOFF;
+        } else {
+            context
+                .report_failure(address, "the session closed immediately (a refusal is logged once, above)".to_owned());
+        }
+        back_off(context, &mut backoff).await;
+        pause.await;
+    }
+}
+
+async fn connect_directly(address: &QueenAddress, context: &Context, backoff: &mut Duration) -> Connection {
+    loop {
         match tokio::time::timeout(CONNECT_TIMEOUT, connect_overlapping(address, context)).await {
-            Ok(Ok(mut connection)) => {
-                let session = OpenSession::new(address, context);
-                while let Some(replacement) = serve(connection, address, context).await {
-                    connection = replacement;
-                }
-                pause = Some(tokio::time::sleep(REDIAL_PAUSE));
-                if session.close() {
-                    backoff = MIN_BACKOFF;
-                } else {
-                    context.report_failure(
-                        address,
-                        "the session closed immediately (a refusal is logged once, above)".to_owned(),
-                    );
-                }
-            }
+            Ok(Ok(connection)) => return connection,
             Ok(Err(error)) => context.report_failure(address, error.to_string()),
             Err(_) => context.report_failure(address, "the connection timed out".to_owned()),
         }
-        let jitter = if planted(Bug::NoJitter) { backoff / 2 } else { context.env.jitter(backoff / 2) };
-        // `retry_now` can cut this wait short, but does not reset the backoff.
-        let _ = tokio::time::timeout(backoff / 2 + jitter, context.retry_now.notified()).await;
-        OptionFuture::from(pause).await;
-        backoff = (backoff * 2).min(MAX_BACKOFF);
+        back_off(context, backoff).await;
     }
+}
+
+async fn back_off(context: &Context, backoff: &mut Duration) {
+    let half = *backoff / 2;
+    let jitter = if planted(Bug::NoJitter) { half } else { context.env.jitter(half) };
+    // `retry_now` can cut this wait short, but does not reset the backoff.
+    let _ = tokio::time::timeout(half + jitter, context.retry_now.notified()).await;
+    *backoff = (*backoff * 2).min(MAX_BACKOFF);
 }
 
 /// Connects, starting further tries in parallel while earlier ones are pending, and returns the first result. A queen
@@ -182,22 +201,25 @@ async fn connect_overlapping(address: &QueenAddress, context: &Context) -> Resul
     }
 }
 
-/// Runs a session. If its connection stalled, returns the replacement connection.
+/// Runs a session. Returns a replacement if its connection stalled, or was relayed and need no longer be.
 async fn serve(connection: Connection, address: &QueenAddress, context: &Context) -> Option<Connection> {
-    let Connection { socket, cluster, level, watchdog } = connection;
+    let Connection { socket, cluster, level, watchdog, is_relayed } = connection;
+    let is_tunnel = is_relayed || context.dialer.uses_proxy();
     let session = SessionNo(context.next.fetch_add(1, Ordering::Relaxed));
     let (messages, queue) = mpsc::channel(OUTGOING_MESSAGES);
     let (extensions, extension_queue) = mpsc::channel(OUTGOING_EXTENSIONS);
     let outgoing = Outgoing { messages, extensions, level };
     let opened = Event::Opened { session, address: address.clone(), cluster, outgoing };
     context.events.send(opened).await.ok()?;
+    let parts = Pump { session, level, is_tunnel, watchdog: &watchdog, context };
     let replacement = tokio::select! {
         biased;
-        reason = pump(socket, Pump { session, level, watchdog: &watchdog, context }, queue, extension_queue) => {
+        reason = pump(socket, parts, queue, extension_queue) => {
             tracing::debug!(queen = %address, %reason, "session closed");
             None
         }
         replacement = replace_when_stalled(&watchdog, address, context) => Some(replacement),
+        direct = direct_again(address, context), if is_relayed => Some(direct),
     };
     context.events.send(Event::Closed { session }).await.ok()?;
     replacement
@@ -208,13 +230,26 @@ async fn serve(connection: Connection, address: &QueenAddress, context: &Context
 async fn replace_when_stalled(watchdog: &Watchdog, address: &QueenAddress, context: &Context) -> Connection {
     loop {
         watchdog.stalled().await;
-        if let Ok(Ok(connection)) = tokio::time::timeout(REPLACE_TIMEOUT, connect(address, context)).await
-            && watchdog.is_stalled()
-        {
+        let direct = async {
+            while watchdog.is_stalled() {
+                if let Ok(Ok(connection)) =
+                    tokio::time::timeout(REPLACE_TIMEOUT, connect_padded(address, context)).await
+                {
+                    return Some(connection);
+                }
+                tokio::time::sleep(REPLACE_PAUSE + context.env.jitter(REPLACE_PAUSE)).await;
+            }
+            None
+        };
+        let replacement = tokio::select! {
+            biased;
+            direct = direct => direct,
+            relayed = through_another_queen(address, context) => Some(relayed),
+        };
+        if let Some(connection) = replacement.filter(|_| watchdog.is_stalled()) {
             tracing::warn!(queen = %address, "the queen is not responding; replacing the connection");
             connection.watchdog.ignore_hellos();
             return connection;
         }
-        tokio::time::sleep(REPLACE_PAUSE + context.env.jitter(REPLACE_PAUSE)).await;
     }
 }

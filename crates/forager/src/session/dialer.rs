@@ -1,4 +1,4 @@
-//! Opens a byte stream to a queen, directly or in a tunnel through a proxy.
+//! Opens a byte stream to a queen, directly or in a tunnel through a proxy or another queen.
 //!
 //! A tunnel is a WebSocket whose binary messages carry the bytes of a direct connection, including its TLS handshake.
 //! The queen therefore sees the forager's certificate even if the proxy ends TLS.
@@ -23,8 +23,9 @@ use crate::config::{ForagerConfig, ForagerOptions, ForagerProxy, QueenAddress};
 pub(crate) struct Dialer {
     /// The network to the configured addresses.
     net: Net,
-    /// The credentials to use inside tunnels. `None` without a proxy.
-    tunnel: Option<Credentials>,
+    /// The credentials to use inside tunnels.
+    credentials: Credentials,
+    uses_proxy: bool,
 }
 
 enum Credentials {
@@ -53,15 +54,20 @@ impl Dialer {
         let has_path = config.queens.iter().any(|queen| ForagerProxy::is_implied_by(queen.as_str()));
         let implied = has_path.then(|| ForagerProxy { ca: None, https: options.tls.is_some() });
         let Some(proxy) = options.proxy.clone().or(implied) else {
-            return Ok(Self { net: credentials.network(net), tunnel: None });
+            return Ok(Self { net: credentials.network(net), credentials, uses_proxy: false });
         };
         let ca = proxy.ca.or_else(|| options.tls.as_ref()?.ca.clone());
         let net = if proxy.https { Trust::load_external(ca.as_deref())?.network(net) } else { net };
-        Ok(Self { net, tunnel: Some(credentials) })
+        Ok(Self { net, credentials, uses_proxy: true })
     }
 
     pub(crate) fn uses_proxy(&self) -> bool {
-        self.tunnel.is_some()
+        self.uses_proxy
+    }
+
+    /// Whether `address` names a tunnel at a queen, as opposed to a direct connection or a configured proxy.
+    pub(super) fn is_relay(&self, address: &QueenAddress) -> bool {
+        !self.uses_proxy && address.proxy_and_member().0 != address.as_str()
     }
 
     /// Returns the stream, and the address of the queen at its end.
@@ -70,9 +76,9 @@ impl Dialer {
         address: &QueenAddress,
         env: &Env,
     ) -> Result<(Stream, QueenAddress), ConnectError> {
-        let Some(credentials) = &self.tunnel else {
+        if !self.uses_proxy && !self.is_relay(address) {
             return Ok((self.net.connect(address.as_str()).await?, address.clone()));
-        };
+        }
         let (proxy, member) = address.proxy_and_member();
         let (authority, path) = base_url::split(proxy);
         let url = format!("ws://{}{path}/v1/forager/tunnel/{member}", base_url::host_header(proxy));
@@ -86,7 +92,7 @@ impl Dialer {
         let end: QueenAddress = end.ok_or(ConnectError::NoTunnelEnd)?;
         let (inner, outer) = tokio::io::duplex(CHUNK_BYTES);
         env.spawn(carry(socket, outer, |message| if let Message::Binary(bytes) = message { bytes } else { &[] }));
-        let net = credentials.network(Net::new(OpenTunnel(Mutex::new(Some(Box::new(inner))))));
+        let net = self.credentials.network(Net::new(OpenTunnel(Mutex::new(Some(Box::new(inner))))));
         Ok((net.connect(end.as_str()).await?, end))
     }
 }

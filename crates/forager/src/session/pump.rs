@@ -58,6 +58,7 @@ pub(super) enum CloseReason {
 pub(super) struct Pump<'a> {
     pub(super) session: SessionNo,
     pub(super) level: ProtocolLevel,
+    pub(super) is_tunnel: bool,
     pub(super) watchdog: &'a Watchdog,
     pub(super) context: &'a Context,
 }
@@ -77,8 +78,7 @@ pub(super) async fn pump(
     // The close handshake is best effort.
     let close = async {
         // Another task writes to a tunnel, so only the queen's reaction shows that the last messages have left.
-        if sink.close().await.is_ok() && matches!(reason, CloseReason::ByEventLoop) && pump.context.dialer.uses_proxy()
-        {
+        if sink.close().await.is_ok() && matches!(reason, CloseReason::ByEventLoop) && pump.is_tunnel {
             while let Some(Ok(_)) = stream.next().await {}
         }
     };
@@ -87,7 +87,7 @@ pub(super) async fn pump(
 }
 
 async fn receive(stream: &mut SplitStream<Socket>, pump: Pump<'_>) -> Result<Infallible, CloseReason> {
-    let Pump { session, level, watchdog, context: &Context { ref events, frame_bytes, .. } } = pump;
+    let Pump { session, level, watchdog, context: &Context { ref events, frame_bytes, .. }, .. } = pump;
     let mut timeout = FIRST_READ_TIMEOUT;
     let mut arguments = LargeArguments::default();
     loop {

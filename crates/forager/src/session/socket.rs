@@ -31,6 +31,9 @@ const JOINED_WRITE_BYTES: usize = 16 << 10;
 /// The read size. It is small because each read first zeroes this many bytes, however few arrive.
 const READ_BUFFER_BYTES: usize = 16 << 10;
 
+/// More than fits into an Ethernet packet.
+const PADDING_BYTES: usize = 1_600;
+
 /// Why a connection could not be opened.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum ConnectError {
@@ -63,11 +66,28 @@ pub(super) struct Connection {
     pub(super) cluster: ClusterIdentity,
     pub(super) level: ProtocolLevel,
     pub(super) watchdog: Watchdog,
+    /// Whether another queen relays it.
+    pub(super) is_relayed: bool,
 }
 
 /// Connects with the binary subprotocol.
 pub(super) async fn connect(address: &QueenAddress, context: &Context) -> Result<Connection, ConnectError> {
+    open(address, context, None).await
+}
+
+/// Like [`connect`], but fails on a path that loses large packets, where the session would only stall again.
+pub(super) async fn connect_padded(address: &QueenAddress, context: &Context) -> Result<Connection, ConnectError> {
+    let padding = HeaderValue::from_bytes(&[b'x'; PADDING_BYTES]).ok();
+    open(address, context, padding.filter(|_| !context.dialer.uses_proxy())).await
+}
+
+async fn open(
+    address: &QueenAddress,
+    context: &Context,
+    padding: Option<HeaderValue>,
+) -> Result<Connection, ConnectError> {
     let (frame_bytes, watchdog) = (context.frame_bytes, Watchdog::default());
+    let is_relayed = context.dialer.is_relay(address);
     let (stream, address) = context.dialer.connect(address, &context.env).await?;
     let stream = watchdog.watch(stream);
     let mut request = format!("ws://{address}{PATH}").into_client_request()?;
@@ -76,6 +96,12 @@ pub(super) async fn connect(address: &QueenAddress, context: &Context) -> Result
     request.headers_mut().insert(headers::BINDS, HeaderValue::from_static("1"));
     request.headers_mut().insert(headers::LEVEL, context.level.0.into());
     request.headers_mut().insert(headers::VERSION, HeaderValue::from_static(env!("CARGO_PKG_VERSION")));
+    if let Some(padding) = padding {
+        request.headers_mut().insert(headers::PADDING, padding);
+    }
+    if is_relayed {
+        request.headers_mut().insert(headers::RELAYED, HeaderValue::from_static("1"));
+    }
     if let Some(Ok(uid)) = context.refused.borrow().as_ref().map(|uid| HeaderValue::from_str(uid.as_str())) {
         request.headers_mut().insert(headers::REFUSES, uid);
     }
@@ -92,7 +118,7 @@ pub(super) async fn connect(address: &QueenAddress, context: &Context) -> Result
         .max_write_buffer_size(frame_bytes + WRITE_BUFFER_BYTES);
     let (socket, response) = client_async_with_config(request, stream, Some(config)).await?;
     let level = context.level.negotiate(response.headers().get(headers::LEVEL).and_then(|level| level.to_str().ok()));
-    Ok(Connection { socket, cluster: ClusterIdentity::from_headers(response.headers()), level, watchdog })
+    Ok(Connection { socket, cluster: ClusterIdentity::from_headers(response.headers()), level, watchdog, is_relayed })
 }
 
 /// The `detail` of the problem document with which a queen refused an upgrade.

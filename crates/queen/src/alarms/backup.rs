@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use antfarm_api::AlarmName;
 use antfarm_api::views::Alarm;
-use antfarm_model::{Span, WallTime};
+use antfarm_model::Span;
 use antfarm_scheduler::Rule;
 
 use super::rules::{Observations, warning};
@@ -31,7 +31,7 @@ pub(super) struct Overdue {
 impl Overdue {
     /// Followers look too, so that a leader without `backup.every` is noticed. `interval` has passed since the last call.
     pub(super) fn observe(shared: &Shared, interval: Duration) -> Option<Self> {
-        let (every, now) = (shared.options.backup_every?, WallTime(shared.env.wall_ms()));
+        let (every, now) = (shared.options.backup_every?, shared.cluster_wall());
         let (age, is_due, is_upgraded) = shared
             .replica
             .read(|state| (newest_age(state, now), is_due(state, every, now), state.follows(Rule::Files)));

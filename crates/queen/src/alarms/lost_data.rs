@@ -4,11 +4,11 @@ use std::time::Duration;
 
 use antfarm_api::AlarmName;
 use antfarm_api::views::Alarm;
-use antfarm_model::MemberId;
-use antfarm_replication::Waiting;
+use antfarm_model::{MemberId, WallTime};
+use antfarm_replication::{ReplicaStatus, Waiting};
 
 use super::monitor::tick_while;
-use super::rules::{Observations, critical};
+use super::rules::{Observations, critical, warning};
 use crate::shared::Shared;
 
 /// How long an empty queen may wait for its admission. A new learner waits for a moment too.
@@ -17,6 +17,12 @@ const WAITING_LIMIT: Duration = Duration::from_secs(2);
 /// How long a forager's refusal counts. It exceeds the longest pause between two of its connections.
 const REFUSAL_LIFETIME: Duration = Duration::from_secs(10);
 
+/// How long a warning remains after a queen has repaired something, so that an operator sees it on the next day.
+pub(super) const REMINDER_LIFETIME: Duration = Duration::from_hours(24);
+
+/// How long a cluster may have two voters, as it does while an operator replaces one of three.
+const TWO_VOTERS_LIMIT: Duration = Duration::from_secs(10);
+
 #[derive(Debug, Default)]
 pub(super) struct LostData {
     waiting: Option<Waiting>,
@@ -24,10 +30,13 @@ pub(super) struct LostData {
     /// On the leader: the learners that are to become voters, each with the member that it replaces.
     unfinished: Vec<(MemberId, MemberId)>,
     is_refused: bool,
+    /// When this queen recently took a voter's place, and whose.
+    pub(super) repaired: Option<(WallTime, MemberId)>,
+    pub(super) two_voters_for: Duration,
 }
 
 impl LostData {
-    pub(super) fn observe(&mut self, shared: &Shared) {
+    pub(super) fn observe(&mut self, shared: &Shared, status: &ReplicaStatus) {
         let is_new = |waiting: &Waiting| matches!(waiting, Waiting::ForPeers | Waiting::ToBeAdded);
         self.waiting = shared.replica.awaits_admission().filter(|waiting| !is_new(waiting));
         tick_while(&mut self.waiting_for, self.waiting.is_some());
@@ -36,6 +45,12 @@ impl LostData {
         self.unfinished = unfinished.collect();
         let refused_at = shared.alarms.alarm_state().refused_at;
         self.is_refused = refused_at.is_some_and(|at| shared.env.monotonic() < at + REFUSAL_LIFETIME);
+        let votes = status.members.get(&status.member).is_some_and(|own| own.voter);
+        let is_recent = |at: WallTime| Duration::from_millis(at.0.abs_diff(shared.env.wall_ms())) < REMINDER_LIFETIME;
+        self.repaired = shared.replica.repaired().filter(|(at, _)| votes && is_recent(*at));
+        let voters = status.members.values().filter(|member| member.voter).count();
+        let is_intended = shared.config.initial_members.len() == 2;
+        tick_while(&mut self.two_voters_for, voters == 2 && !is_intended);
     }
 }
 
@@ -58,4 +73,21 @@ pub(super) fn refused_by_foragers(Observations { member, lost_data, .. }: &Obser
         critical(AlarmName::RefusedByForagers, *member, message)
     };
     lost_data.is_refused.then(alarm).into_iter().collect()
+}
+
+pub(super) fn queen_repaired(Observations { member, lost_data, .. }: &Observations) -> Option<Alarm> {
+    let message = match lost_data.repaired? {
+        (at, replaced) if replaced.0 == *member => format!(
+            "queen {member} had no usable data at {at}, and was repaired; check that its volume is mounted and its disk \
+             is sound"
+        ),
+        (at, replaced) => format!("the spare queen {member} replaced queen {replaced} at {at}; add a new spare"),
+    };
+    Some(warning(AlarmName::QueenRepaired, Some(*member), message))
+}
+
+pub(super) fn two_voters(observed: &Observations) -> Option<Alarm> {
+    let message = "the cluster has two voters, so it stops if either fails; add a third with `antfarm cluster add`";
+    (observed.lost_data.two_voters_for >= TWO_VOTERS_LIMIT)
+        .then(|| warning(AlarmName::TwoVoters, None, message.to_owned()))
 }

@@ -43,7 +43,8 @@ pub(super) async fn run(shared: &Shared) {
         monitor.observe_settings(shared, &status);
         monitor.observed.store.observe(&shared.store);
         monitor.observed.archive.observe(&shared.store);
-        monitor.observed.lost_data.observe(shared);
+        monitor.observed.lost_data.observe(shared, &status);
+        monitor.observed.health.observe(shared, &status);
         shared.alarms.publish(rules::evaluate(&monitor.observed));
         tokio::time::sleep(TICK).await;
     }
@@ -84,7 +85,8 @@ impl Monitor {
             }
             None => false,
         };
-        tick_while(&mut observed.leaderless_for, !has_leader && status.members.contains_key(&status.member));
+        let takes_part = status.members.contains_key(&status.member) && !shared.replica.health().is_barred();
+        tick_while(&mut observed.leaderless_for, !has_leader && takes_part);
     }
 
     fn observe_resources(&mut self, shared: &Shared) {

@@ -5,7 +5,6 @@ use std::time::Duration;
 
 use antfarm_api::views::Checkpoint;
 use antfarm_model::MemberId;
-use futures_util::future::join_all;
 use tokio::time::sleep;
 
 use super::rules::UNREACHABLE_AFTER;
@@ -32,36 +31,30 @@ pub(super) struct Peer {
 
 /// Polls each member independently, so that an unresponsive one does not delay the others.
 pub(super) async fn run(shared: &Shared) {
+    tokio::join!(forget_removed(shared), shared.for_each_peer(|id, address| poll(shared, id, address)));
+}
+
+async fn forget_removed(shared: &Shared) {
     let mut changes = shared.replica.members();
-    loop {
-        let mut members = changes.borrow_and_update().clone();
-        members.remove(&shared.config.id);
+    while changes.changed().await.is_ok() {
+        let members = changes.borrow_and_update().clone();
         shared.alarms.alarm_state().peers.retain(|id, _| {
             if !members.contains_key(id) {
                 shared.capacity.remove_report(*id);
             }
             members.contains_key(id)
         });
-        let polls = async {
-            join_all(members.iter().map(|(id, member)| poll(shared, *id, &member.http))).await;
-            std::future::pending::<()>().await;
-        };
-        tokio::select! {
-            biased;
-            changed = changes.changed() => if changed.is_err() { return },
-            () = polls => {}
-        }
     }
 }
 
-async fn poll(shared: &Shared, id: MemberId, address: &str) {
+async fn poll(shared: &Shared, id: MemberId, address: String) {
     // When the member last responded. If it responds again after a gap, this queen merges in the member's history of
     // leaders, drills and throughput, to get any records that it missed.
     let mut responded_at: Option<Duration> = None;
     loop {
         let (began, applied_bytes) = (shared.env.monotonic(), shared.capacity.applied_bytes());
         let committed = shared.replica.status().commit_index.0;
-        let report = shared.request_report(id, address, TIMEOUT).await;
+        let report = shared.request_report(id, &address, TIMEOUT).await;
         // Cap the duration, so that a pause of this process does not make the peer look unreachable.
         let took = shared.env.monotonic().saturating_sub(began).min(TIMEOUT);
         let mut peer = shared.alarms.alarm_state().peers.get(&id).cloned().unwrap_or_default();
@@ -85,7 +78,7 @@ async fn poll(shared: &Shared, id: MemberId, address: &str) {
             }
         }
         shared.alarms.alarm_state().peers.insert(id, peer);
-        if has_reconnected && let Some(history) = shared.request_history(address, TIMEOUT).await {
+        if has_reconnected && let Some(history) = shared.request_history(&address, TIMEOUT).await {
             shared.history.merge(history);
         }
         sleep(INTERVAL.saturating_sub(took)).await;

@@ -10,7 +10,8 @@ use antfarm_tls::Validity;
 
 use super::archive::{ArchiveObservations, archive_stalled};
 use super::backup::backup_overdue;
-use super::lost_data::{LostData, refused_by_foragers, repair_pending};
+use super::health::{HealthObservations, dns_failing, flaws, foragers_relayed, leader_replaced, snapshot_rewritten};
+use super::lost_data::{LostData, queen_repaired, refused_by_foragers, repair_pending, two_voters};
 use super::peers::Peer;
 use super::store::{StoreObservations, store_mismatch, store_unreachable};
 use super::work::WorkScan;
@@ -56,6 +57,7 @@ pub(super) struct Observations {
     pub(super) inactive_settings: Vec<&'static str>,
     pub(super) work: WorkScan,
     pub(super) lost_data: LostData,
+    pub(super) health: HealthObservations,
     pub(super) store: StoreObservations,
     pub(super) archive: ArchiveObservations,
     /// The certificates of this queen, its CA and its foragers, each with a description.
@@ -65,8 +67,23 @@ pub(super) struct Observations {
 }
 
 pub(super) fn evaluate(observed: &Observations) -> Vec<Alarm> {
-    let single = [commit_stalled, slow_disk, low_disk, quota, settings_differ, work_unassigned, decision_needed];
+    let single = [
+        commit_stalled,
+        slow_disk,
+        low_disk,
+        quota,
+        settings_differ,
+        work_unassigned,
+        decision_needed,
+        leader_replaced,
+        foragers_relayed,
+        snapshot_rewritten,
+        dns_failing,
+        queen_repaired,
+        two_voters,
+    ];
     let per_member = [
+        flaws,
         peer_unreachable,
         clock_skew,
         digests_differ,
@@ -212,6 +229,9 @@ fn digests_differ(observed: &Observations) -> Vec<Alarm> {
         );
         critical(AlarmName::DigestsDiffer, member, message)
     };
+    if observed.health.knows_diverged_member() {
+        return Vec::new(); // `flaws` names it
+    }
     let others: Vec<_> = observed.peers.iter().filter_map(|(id, peer)| Some((id.0, peer.differs_at?))).collect();
     match others.first() {
         Some(&(other, index)) if 2 * others.len() > observed.peers.len() + 1 => {

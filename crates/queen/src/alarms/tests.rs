@@ -124,3 +124,13 @@ fn lasting_store_errors_are_a_warning_and_critical_if_they_delay_a_transfer() {
     check(foragers(3, false), &["store_unreachable 0"]);
     check(foragers(3, true), &["store_unreachable 0!"]);
 }
+
+#[test]
+fn a_repair_and_a_lasting_fall_to_two_voters_leave_warnings() {
+    check(
+        |observed| observed.lost_data.repaired = Some((antfarm_model::WallTime(1), MemberId(1))),
+        &["queen_repaired 1"],
+    );
+    check(|observed| observed.lost_data.two_voters_for = secs(9), &[]);
+    check(|observed| observed.lost_data.two_voters_for = secs(10), &["two_voters 0"]);
+}

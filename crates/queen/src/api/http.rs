@@ -20,6 +20,7 @@ pub(crate) mod origin;
 pub(crate) mod prefix;
 pub(crate) mod problem;
 pub(crate) mod propose;
+mod quarantine;
 pub(crate) mod refusal;
 pub(crate) mod rejection;
 pub(crate) mod routes;

@@ -1,13 +1,16 @@
-//! Stalls traffic without closing connections, like a network that drops every packet.
+//! Stalls traffic without closing connections, like a network that drops every packet. Also counts the traffic.
 
 use std::future::poll_fn;
 use std::io;
+use std::ops::Range;
 use std::pin::Pin;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::{Context, Poll, Waker, ready};
 
-use antfarm_env::{Listener, Net, Network, Stream};
+use antfarm_env::{Handshake, Listener, Net, Network, Stream};
+use antfarm_store::{Backend, BackendError, Children, Store};
+use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
@@ -16,6 +19,7 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 pub(super) struct Gate {
     closed: AtomicBool,
     stalled_traffic: AtomicBool,
+    bytes: AtomicU64,
     waiting: Mutex<Vec<Waker>>,
 }
 
@@ -43,6 +47,29 @@ impl Gate {
 
     pub(super) async fn opened(&self) {
         poll_fn(|context| self.poll_open(context)).await;
+    }
+
+    /// Polls `future` only while the gate is open.
+    pub(super) async fn pass<T>(&self, mut future: impl Future<Output = T> + Unpin) -> T {
+        poll_fn(|context| {
+            ready!(self.poll_open(context));
+            Pin::new(&mut future).poll(context)
+        })
+        .await
+    }
+
+    /// The bytes that were read and written since the previous call.
+    pub(super) fn take_bytes(&self) -> u64 {
+        self.bytes.swap(0, Ordering::Relaxed)
+    }
+
+    fn count(&self, bytes: usize) -> usize {
+        self.bytes.fetch_add(bytes as u64, Ordering::Relaxed);
+        bytes
+    }
+
+    pub(super) fn wrap_store(self: &Arc<Self>, store: Store) -> Store {
+        store.wrapped(|inner| Arc::new(Gated { inner, gate: self.clone() }))
     }
 
     /// Wraps `net` so that its connections make no progress while the gate is closed.
@@ -78,7 +105,7 @@ impl Drop for Closed<'_> {
     }
 }
 
-/// A network, listener or stream behind a gate.
+/// A network, listener, stream or store behind a gate.
 struct Gated<T> {
     inner: T,
     gate: Arc<Gate>,
@@ -114,6 +141,15 @@ impl Listener for Gated<Box<dyn Listener>> {
         })
     }
 
+    fn accept_peer(&mut self) -> BoxFuture<'_, io::Result<Handshake>> {
+        Box::pin(async move {
+            let (handshake, gate) = (self.inner.accept_peer().await?, self.gate.clone());
+            let gated =
+                async { handshake.await.map(|(inner, peer)| (Box::new(Gated { inner, gate }) as Stream, peer)) };
+            Ok(Box::pin(gated) as Handshake)
+        })
+    }
+
     fn local_address(&self) -> String {
         self.inner.local_address()
     }
@@ -126,14 +162,30 @@ impl AsyncRead for Gated<Stream> {
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
         ready!(self.gate.poll_open(context));
-        Pin::new(&mut self.inner).poll_read(context, buffer)
+        let before = buffer.filled().len();
+        ready!(Pin::new(&mut self.inner).poll_read(context, buffer))?;
+        self.gate.count(buffer.filled().len() - before);
+        Poll::Ready(Ok(()))
     }
 }
 
 impl AsyncWrite for Gated<Stream> {
     fn poll_write(mut self: Pin<&mut Self>, context: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
         ready!(self.gate.poll_open(context));
-        Pin::new(&mut self.inner).poll_write(context, bytes)
+        Pin::new(&mut self.inner).poll_write(context, bytes).map_ok(|written| self.gate.count(written))
+    }
+
+    fn poll_write_vectored(
+        mut self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+        parts: &[io::IoSlice<'_>],
+    ) -> Poll<io::Result<usize>> {
+        ready!(self.gate.poll_open(context));
+        Pin::new(&mut self.inner).poll_write_vectored(context, parts).map_ok(|written| self.gate.count(written))
+    }
+
+    fn is_write_vectored(&self) -> bool {
+        self.inner.is_write_vectored()
     }
 
     fn poll_flush(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
@@ -143,5 +195,29 @@ impl AsyncWrite for Gated<Stream> {
     fn poll_shutdown(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
         ready!(self.gate.poll_open(context));
         Pin::new(&mut self.inner).poll_shutdown(context)
+    }
+}
+
+type Reply<'a, T> = BoxFuture<'a, Result<T, BackendError>>;
+
+impl Backend for Gated<Arc<dyn Backend>> {
+    fn put<'a>(&'a self, key: &'a str, bytes: Bytes) -> Reply<'a, ()> {
+        Box::pin(self.gate.pass(self.inner.put(key, bytes)))
+    }
+
+    fn get<'a>(&'a self, key: &'a str, range: Option<Range<u64>>, max_bytes: u64) -> Reply<'a, Option<Bytes>> {
+        Box::pin(self.gate.pass(self.inner.get(key, range, max_bytes)))
+    }
+
+    fn list<'a>(&'a self, prefix: &'a str) -> Reply<'a, Children> {
+        Box::pin(self.gate.pass(self.inner.list(prefix)))
+    }
+
+    fn delete<'a>(&'a self, keys: &'a [String]) -> Reply<'a, ()> {
+        Box::pin(self.gate.pass(self.inner.delete(keys)))
+    }
+
+    fn remove_leftovers<'a>(&'a self, prefix: &'a str) -> Reply<'a, ()> {
+        Box::pin(self.gate.pass(self.inner.remove_leftovers(prefix)))
     }
 }

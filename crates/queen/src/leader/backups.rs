@@ -18,6 +18,8 @@ use antfarm_store::{BackupId, BackupReceipt, Store, StoreError};
 use tokio::sync::oneshot;
 use tokio::time::{sleep, timeout};
 
+use super::clock::Clock;
+use super::context::Context;
 use crate::backups::is_due;
 use crate::proposal_queue::ProposeFailure;
 use crate::shared::Shared;
@@ -62,14 +64,16 @@ enum Failure {
 
 struct Task {
     shared: Shared,
+    clock: Clock,
     store: Store,
     namespace: Namespace,
 }
 
 impl Backups {
     /// Returns `None` if this queen has no store for backups.
-    pub(super) fn start(shared: &Shared, reports: Arc<SharedReports>) -> Option<Self> {
-        let (store, own) = (shared.store.backups()?.clone(), shared.clone());
+    pub(super) fn start(context: &Context, reports: Arc<SharedReports>) -> Option<Self> {
+        let shared = &context.shared;
+        let (store, own) = (shared.store.backups()?.clone(), context.clone());
         let (stop, stopped) = oneshot::channel();
         shared.env.spawn(async move {
             tokio::select! {
@@ -82,9 +86,9 @@ impl Backups {
     }
 }
 
-async fn run(shared: Shared, store: Store, reports: &SharedReports) {
+async fn run(Context { shared, clock, .. }: Context, store: Store, reports: &SharedReports) {
     let namespace = until(&shared, |state| state.namespace().filter(|_| state.follows(Rule::Files))).await;
-    let task = Task { shared: shared.clone(), store, namespace };
+    let task = Task { shared: shared.clone(), clock, store, namespace };
     let Some(every) = shared.options.backup_every else {
         // Archives need the marker too.
         while shared.options.has_separate_backup_store() && task.prepare_store().await.is_err() {
@@ -225,7 +229,7 @@ impl Task {
     }
 
     fn now(&self) -> WallTime {
-        WallTime(self.shared.env.wall_ms())
+        self.clock.now().wall
     }
 }
 

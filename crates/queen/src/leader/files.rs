@@ -48,7 +48,7 @@ impl Files {
         let upkeep = StoreUpkeep::start(&context, Arc::clone(&reports));
         let (marker, (unannounced, unchecked, proposed)) = (context.read(State::store_marker), Default::default());
         Self {
-            _backups: Backups::start(&context.shared, Arc::clone(&reports)),
+            _backups: Backups::start(&context, Arc::clone(&reports)),
             context,
             marker,
             unannounced,

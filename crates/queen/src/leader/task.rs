@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use antfarm_model::{Epoch, ForagerNo, Name};
 use antfarm_protocol::{ForagerMessage, ForagerResources, HeartbeatAck, HistoryRead};
+use antfarm_replication::health::Check;
 use antfarm_replication::{ConfirmedLeadership as Confirmation, Leadership as Hint, NotLeading};
 use antfarm_scheduler::{Capability, ForagerCapacity, Refusal};
 use tokio::sync::{Notify, mpsc, oneshot, watch};
@@ -73,6 +74,9 @@ pub(crate) async fn run(shared: Shared, mut inputs: Inputs) {
             _ = inputs.session_events.recv_many(&mut events, MAX_PER_ITERATION) => Wakeup::SessionEvents,
             Some(request) = inputs.requests.recv(), if task.accepts_requests() => Wakeup::Request(request),
         };
+        // Starting a leadership waits for other members, and has its own time limits.
+        task.shared.replica.health().record(Check::LeaderTask, !matches!(wakeup, Wakeup::QuorumRead(_)));
+        task.shared.faults.leader_task_released().await;
         task.step_down_if_failed();
         match wakeup {
             Wakeup::HintChanged | Wakeup::FlushDue => {}
@@ -86,6 +90,7 @@ pub(crate) async fn run(shared: Shared, mut inputs: Inputs) {
         task.drain_requests(&mut inputs.requests);
         task.check_clocks();
         task.flush().await;
+        task.shared.replica.health().pass(Check::LeaderTask);
         inputs.probes.notify_waiters();
     }
     task.step_down();

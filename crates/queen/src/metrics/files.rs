@@ -1,6 +1,5 @@
 //! Gauges about bundles, backups, the object store and file transfers.
 
-use antfarm_model::WallTime;
 use antfarm_protocol::StoreStatus;
 use antfarm_scheduler::State;
 
@@ -20,7 +19,7 @@ pub(super) fn add(page: &mut Page, shared: &Shared) {
     let (bundles, bytes) = shared.replica.read(State::bundle_totals);
     page.gauge("antfarm_bundles", "Bundles in the replicated state.", bundles);
     page.gauge("antfarm_bundle_bytes", "Size of the bundles in the replicated state, in bytes.", bytes);
-    let now = WallTime(shared.env.wall_ms());
+    let now = shared.cluster_wall();
     let (backups, age) = shared.replica.read(|state| (state.backups().kept.len(), newest_age(state, now)));
     page.gauge("antfarm_backups", "Verified automatic backups that the cluster keeps.", backups);
     if let Some(age) = age {

@@ -33,12 +33,15 @@ struct Session {
     process: Option<Process>,
     /// The monotonic time of the latest hello or heartbeat.
     seen_at: Duration,
+    /// Whether another queen relays the session, because the forager does not reach this one.
+    is_relayed: bool,
     announced: Announced,
 }
 
 impl Presence {
-    pub(super) fn open(&self, id: SessionId, version: Option<String>) {
-        self.all().insert(id, Session { announced: Announced { version, workers: None }, ..Session::default() });
+    pub(super) fn open(&self, id: SessionId, version: Option<String>, is_relayed: bool) {
+        self.all()
+            .insert(id, Session { announced: Announced { version, workers: None }, is_relayed, ..Session::default() });
     }
 
     pub(super) fn observe(&self, id: SessionId, message: &ForagerMessage, now: Duration) {
@@ -60,6 +63,15 @@ impl Presence {
 
     pub(crate) fn seen_since(&self, since: Duration) -> BTreeSet<Process> {
         self.all().values().filter(|it| it.seen_at >= since).filter_map(|it| it.process.clone()).collect()
+    }
+
+    /// The numbers of direct and of relayed sessions with a hello or a heartbeat since then.
+    pub(crate) fn count(&self, since: Duration) -> [u32; 2] {
+        let mut counts = [0; 2];
+        for session in self.all().values().filter(|it| it.seen_at >= since && it.process.is_some()) {
+            counts[usize::from(session.is_relayed)] += 1;
+        }
+        counts
     }
 
     /// The forager name from a session's latest hello.

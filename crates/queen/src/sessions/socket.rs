@@ -17,6 +17,7 @@ use tokio::sync::{mpsc, watch};
 use super::cluster_headers::cluster_headers;
 use super::version::forager_version;
 use super::{Batch, FilesMessage, PermittedName, SessionEvent, SessionId, Transfer, bundles};
+use crate::health::PADDING;
 use crate::shared::Shared;
 
 /// Timeout of a write to a peer that has stopped reading. The frame's transfer time is added to it.
@@ -58,10 +59,12 @@ pub(crate) fn upgrade(shared: Shared, request: &HeaderMap, name: PermittedName, 
     // uses that release's protocol.
     let format = Format { codec, bytes, level: ProtocolLevel(shared.replica.max_level().0).negotiate(offer) };
     let version = forager_version(request, codec).map(str::to_owned);
+    let is_relayed = request.contains_key(headers::RELAYED);
     // axum runs this callback on a task of its own, so spawn the session on this queen's `Env`.
     let mut response = upgrade.on_upgrade(async move |socket| {
-        shared.env.clone().spawn(run_session(shared, socket, name, version, format, outdated));
+        shared.env.clone().spawn(run_session(shared, socket, name, (version, is_relayed), format, outdated));
     });
+    response.headers_mut().extend(request.get(PADDING).map(|padding| (PADDING, padding.clone())));
     response.headers_mut().extend(identity);
     response.headers_mut().insert(headers::LEVEL, format.level.0.into());
     response
@@ -81,7 +84,7 @@ async fn run_session(
     shared: Shared,
     socket: WebSocket,
     name: PermittedName,
-    version: Option<String>,
+    (version, is_relayed): (Option<String>, bool),
     format: Format,
     outdated: impl Future<Output = ()>,
 ) {
@@ -91,18 +94,21 @@ async fn run_session(
     if shared.sessions.events.send(SessionEvent::Opened(id, sender, format.level)).await.is_err() {
         return;
     }
-    shared.sessions.presence.open(id, version);
+    shared.sessions.presence.open(id, version, is_relayed);
     let (sink, stream) = socket.split();
     let (pongs, received_parts) = watch::channel(0);
     let (bundle_reads, unanswered) = mpsc::channel(bundles::MAX_QUEUED_READS);
     let (answers, bundle_chunks) = mpsc::channel(1);
     let channels = Channels { replies, pongs, bundle_reads };
-    tokio::select! {
-        () = outdated => {}
-        () = receive(&shared, id, &name, stream, &channels, format) => {}
-        _ = send(&shared, sink, unsent, bundle_chunks, received_parts, format) => {}
-        () = bundles::serve(&shared, id, &name, unanswered, answers) => {}
-    }
+    let session = async {
+        tokio::select! {
+            () = outdated => {}
+            () = receive(&shared, id, &name, stream, &channels, format) => {}
+            _ = send(&shared, sink, unsent, bundle_chunks, received_parts, format) => {}
+            () = bundles::serve(&shared, id, &name, unanswered, answers) => {}
+        }
+    };
+    shared.faults.unless_cut_off(is_relayed, std::pin::pin!(session)).await;
     shared.sessions.presence.remove(id);
     let _ = shared.sessions.events.send(SessionEvent::Closed(id)).await; // the leader task may have ended
 }

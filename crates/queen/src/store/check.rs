@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use antfarm_model::{Namespace, StoreMarker};
 use antfarm_protocol::StoreStatus;
+use antfarm_replication::health;
 use antfarm_scheduler::{Rule, State};
 use antfarm_store::Store;
 use tokio::time::{sleep, timeout};
@@ -15,6 +16,9 @@ const POLL: Duration = Duration::from_millis(500);
 
 /// Interval between requests to a store that responds, while no transfer is in progress.
 const IDLE_INTERVAL: Duration = Duration::from_secs(30);
+
+/// The same on the leader, which hands over if only it has lost the store.
+const LEADER_INTERVAL: Duration = Duration::from_secs(10);
 
 /// Interval between requests after a failure, and while transfers are in progress.
 const SHORT_INTERVAL: Duration = Duration::from_secs(2);
@@ -50,8 +54,12 @@ pub(crate) async fn run(shared: Shared) {
     loop {
         let latest = shared.store.latest();
         let is_transferring = shared.store.with_reports(|reports| reports.transfers().next().is_some());
-        let is_urgent = is_transferring || latest.status == StoreStatus::Unreachable;
-        let interval = if is_urgent { SHORT_INTERVAL } else { IDLE_INTERVAL };
+        // A peer's failure may be everyone's, and then must not make this queen look fitter.
+        let is_in_doubt =
+            latest.marker != latest.verified() || shared.replica.health().fails_elsewhere(health::Check::Store);
+        let is_urgent = is_transferring || latest.status == StoreStatus::Unreachable || is_in_doubt;
+        let usual = if shared.metrics.is_leading() { LEADER_INTERVAL } else { IDLE_INTERVAL };
+        let interval = if is_urgent { SHORT_INTERVAL } else { usual };
         if checked_at.is_none_or(|at| at + interval <= shared.env.monotonic())
             || latest.marker != shared.replica.read(State::store_marker)
         {

@@ -196,6 +196,10 @@ async fn one_misconfigured_leader_removes_nothing_but_a_majority_can_turn_the_ar
         cluster.options(queen).archive_retention = Some(Span(0));
         cluster.restart_with(queen, |_| {}).await;
     };
+    // These timeouts keep the leader without a store in office for the whole test.
+    for queen in 1..=3 {
+        cluster.restart_with(queen, |config| config.raft.election_timeout_max = Span(5_000)).await;
+    }
     turn_off(&mut cluster, 1).await;
     wait_for(async || cluster.client().transfer(Some(1)).await.ok()).await;
     finish(&cluster, "g").await;

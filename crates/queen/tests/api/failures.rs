@@ -66,13 +66,13 @@ async fn submissions_fail_quickly_without_a_quorum() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_request_forwarded_to_an_unresponsive_leader_fails_quickly() {
+async fn a_request_forwarded_to_an_unresponsive_leader_is_soon_served_by_its_successor() {
     let cluster = Cluster::of(3, &[]).await;
     let (leader, followers) = (cluster.leader().await, cluster.followers().await);
     cluster.network.silence(&http(leader));
     let began = Instant::now();
-    let error = cluster.client_of(&followers[..1]).graph("late").await.expect_err("nobody answers");
-    assert!(matches!(error, ClientError::NoLeader(_)), "{error}");
+    let error = cluster.client_of(&followers[..1]).graph("late").await.expect_err("it was never submitted");
+    assert!(error.to_string().contains("there is no graph"), "{error}");
     assert!(began.elapsed() < Duration::from_secs(4), "it took {:?}", began.elapsed());
 }
 

@@ -77,15 +77,17 @@ async fn a_follower_drops_its_idle_connections_when_it_reloads_its_certificate()
     let follower = cluster.followers().await[0];
     let read_later = async || {
         tokio::time::sleep(Duration::from_millis(2_500)).await; // between the reload interval and the idle timeout
-        // Two at once, because the status polls open one connection without counting it.
+        // Three at once, because the status polls and the health probes open two connections without counting them.
         let (client, path) = (cluster.client_of(&[follower]), "/v1/graphs/g?wait=50ms");
-        tokio::try_join!(read(&client, path), read(&client, path)).expect("they are forwarded");
+        tokio::try_join!(read(&client, path), read(&client, path), read(&client, path)).expect("they are forwarded");
         opened(&cluster, follower).await
     };
     let before = read_later().await;
     assert_eq!(read_later().await, before);
     issue(follower);
-    assert_eq!([read_later().await, read_later().await], [before + 1; 2]);
+    let after = read_later().await;
+    assert!(after > before, "the old connections are still in use");
+    assert_eq!(read_later().await, after);
 
     let client = cluster.client_of(&[follower]);
     futures_util::future::try_join_all((0..30).map(|_| client.graph("g"))).await.expect("they are forwarded");

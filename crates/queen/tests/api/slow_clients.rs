@@ -27,8 +27,9 @@ async fn assert_responsive(cluster: &Cluster, queen: usize, case: &str) {
         (Request::get("/v1/graphs/g"), ""),
         (Request::post("/v1/graphs/g/cancel"), "{}"),
     ] {
-        let response = timeout(Duration::from_secs(1), send(cluster, queen, request, body)).await;
-        assert_eq!(response.map(|response| response.status().as_u16()), Ok(200), "{case:?}");
+        let response = timeout(Duration::from_secs(1), send(cluster, queen, request, body)).await.expect(case);
+        let (status, body) = (response.status(), http_body_util::BodyExt::collect(response.into_body()).await);
+        assert_eq!(status, 200, "{case:?}: {body:?}");
     }
 }
 

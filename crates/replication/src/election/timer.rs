@@ -98,6 +98,9 @@ impl Timer {
         let (vote, role, is_voter, is_alone) = read.await?;
         self.observe(vote);
         let recheck = self.context.timing.election_max;
+        if self.context.health.is_barred() {
+            return Ok(recheck);
+        }
         if is_alone && role == ServerState::Follower {
             self.raft.trigger().elect(false).await?;
             return Ok(recheck);

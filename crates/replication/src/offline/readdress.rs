@@ -10,11 +10,13 @@ use futures_util::future::BoxFuture;
 use openraft::EntryPayload;
 
 use super::{OfflineError, Store};
+use crate::health::DIVERGED;
 use crate::levels::INITIAL_LEVEL;
 use crate::log_store::durable;
 use crate::member::{Member, RaftMember};
 use crate::raft_id::RaftId;
 use crate::record::encode_entry;
+use crate::repair::REPAIRED;
 use crate::snapshot;
 use crate::types::{Membership, StoredMembership};
 
@@ -65,7 +67,8 @@ impl Store {
                 durable(|done| target.engine.save_vote(vote, done)).await?;
             }
             let disks = mentioned.into_iter().map(Fact::PeerDisk);
-            for fact in disks.chain([INITIAL_LEVEL, Fact::Purged, Fact::Committed, Fact::Identity]) {
+            for fact in disks.chain([INITIAL_LEVEL, DIVERGED, REPAIRED, Fact::Purged, Fact::Committed, Fact::Identity])
+            {
                 if let Some(value) = self.engine.fact(fact) {
                     target.save_fact(fact, value).await?;
                 }

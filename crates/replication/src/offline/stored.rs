@@ -5,13 +5,15 @@ use std::io;
 
 use antfarm_env::Net;
 use antfarm_model::{FeatureLevel, LogIndex, MemberId, Name};
-use antfarm_scheduler::{Entry, Position, State};
-use antfarm_storage::Fact;
+use antfarm_scheduler::{Command, Entry, Position, State};
+use antfarm_storage::{Fact, Record};
 use futures_util::future::{BoxFuture, join_all};
 use openraft::EntryPayload;
 
 use super::{OfflineError, PeerState, Store};
+use crate::bad_entry::{Applying, BadEntry};
 use crate::codec::{self, Kind};
+use crate::health::stored_divergence;
 use crate::identity::Identity;
 use crate::member::Member;
 use crate::raft_id::RaftId;
@@ -64,6 +66,12 @@ impl Store {
     /// Loads the latest snapshot and applies the whole log, including entries not known to be committed, because they
     /// may have been acknowledged to a client.
     pub fn read(&self) -> Result<Stored, OfflineError> {
+        self.read_until(LogIndex(u64::MAX))
+    }
+
+    /// Like [`Store::read`], but applies only the entries before `until`.
+    #[doc(hidden)]
+    pub fn read_until(&self, until: LogIndex) -> Result<Stored, OfflineError> {
         let identity = self.identity()?;
         let (mut state, mut membership) = (State::new(0), Membership::default());
         let mut first = 0;
@@ -72,13 +80,21 @@ impl Store {
             state = snapshot::read_state(&self.files, &file)?.0;
             first = state.applied().index.0 + 1;
         }
+        if until.0 < first.max(1) {
+            return Err(OfflineError::InSnapshot(LogIndex(first.max(1))));
+        }
         let mut committed = state.applied().index;
         if let Some(bytes) = self.engine.fact(Fact::Committed) {
             committed = committed.max(LogIndex(decode_log_id(&bytes)?.index));
         }
-        for batch in self.batches(first) {
-            for entry in batch? {
-                replay(&mut state, &mut membership, entry)?;
+        for batch in self.records(first, until.0) {
+            for Record { index, payload } in batch? {
+                let bad = |error: io::Error| BadEntry {
+                    index: LogIndex(index),
+                    cause: error.to_string(),
+                    needs_upgrade: false,
+                };
+                replay(&mut state, &mut membership, decode_entry(index, &payload).map_err(bad)?)?;
             }
         }
         let members: BTreeMap<_, _> =
@@ -97,26 +113,55 @@ impl Store {
     }
 
     /// Reads the entries from index `next` on, in batches.
-    pub(super) fn batches(&self, mut next: u64) -> impl Iterator<Item = io::Result<Vec<RaftEntry>>> + Send + '_ {
+    pub(super) fn batches(&self, next: u64) -> impl Iterator<Item = io::Result<Vec<RaftEntry>>> + Send + '_ {
+        let decode = |record: &Record| decode_entry(record.index, &record.payload);
+        self.records(next, u64::MAX).map(move |batch| batch?.iter().map(decode).collect())
+    }
+
+    /// Calls `visit` for each entry from index `from` on, without applying it. An entry has no commands if it starts a
+    /// term or changes the members, and is `None` if it cannot be decoded.
+    #[doc(hidden)]
+    pub fn visit_from(&self, from: LogIndex, mut visit: impl FnMut(Position, Option<&[Command]>)) -> io::Result<()> {
+        for batch in self.records(from.0, u64::MAX) {
+            for Record { index, payload } in batch? {
+                let entry = decode_entry(index, &payload).ok();
+                let term = entry.as_ref().map_or(0, |entry| entry.log_id.leader_id.term);
+                let commands = entry.and_then(|entry| match entry.payload {
+                    EntryPayload::Normal(Payload(bytes)) => Entry::decode(&bytes).ok().map(|entry| entry.commands),
+                    EntryPayload::Blank | EntryPayload::Membership(_) => Some(Vec::new()),
+                });
+                visit(Position { index: LogIndex(index), term }, commands.as_deref());
+            }
+        }
+        Ok(())
+    }
+
+    /// The log index at which this replica's state was found to differ from the majority's, if it ever was.
+    #[doc(hidden)]
+    pub fn diverged_at(&self) -> Option<LogIndex> {
+        stored_divergence(&*self.engine).map(LogIndex)
+    }
+
+    fn records(&self, mut next: u64, to: u64) -> impl Iterator<Item = io::Result<Vec<Record>>> + Send + '_ {
         std::iter::from_fn(move || {
-            let records = match self.engine.read(next, u64::MAX, BATCH_BYTES) {
+            let records = match self.engine.read(next, to, BATCH_BYTES) {
                 Ok(records) => records,
                 Err(error) => return Some(Err(io::Error::other(error))),
             };
             next = records.last()?.index + 1;
-            Some(records.iter().map(|record| decode_entry(record.index, &record.payload)).collect())
+            Some(Ok(records))
         })
     }
 }
 
-fn replay(state: &mut State, membership: &mut Membership, entry: RaftEntry) -> io::Result<()> {
+fn replay(state: &mut State, membership: &mut Membership, entry: RaftEntry) -> Result<(), OfflineError> {
     let (applied, position) =
         (state.applied(), Position { index: LogIndex(entry.log_id.index), term: entry.log_id.leader_id.term });
     // The entry at index 0 is the initial configuration, which a new `State` counts as already applied.
     let is_initial = position.index.0 == 0;
     if !is_initial && (position.index.0 != applied.index.0 + 1 || position.term < applied.term) {
         let text = format!("log entry {} does not follow entry {}: a file is missing", position.index, applied.index);
-        return Err(invalid(text));
+        return Err(invalid(text).into());
     }
     match entry.payload {
         EntryPayload::Membership(next) => {
@@ -129,9 +174,8 @@ fn replay(state: &mut State, membership: &mut Membership, entry: RaftEntry) -> i
         EntryPayload::Blank | EntryPayload::Normal(_) if is_initial => {}
         EntryPayload::Blank => state.skip(position),
         EntryPayload::Normal(Payload(bytes)) => {
-            let entry = Entry::decode(&bytes).map_err(invalid)?;
-            entry.check_supported(FeatureLevel::LATEST).map_err(invalid)?;
-            state.apply(position, &entry);
+            let applying = Applying::begin(position.index);
+            state.apply(position, &applying.decode(&bytes, FeatureLevel::LATEST)?);
         }
     }
     Ok(())

@@ -2,21 +2,28 @@
 
 use std::time::Duration;
 
+use antfarm_env::Net;
 use antfarm_planted::{Bug, planted};
 use antfarm_storage::LogEngine;
-use futures_util::future::join_all;
+use futures_util::future::{BoxFuture, join_all};
 use tokio::sync::watch;
 use tokio::time::sleep;
 
+use crate::config::ReplicaConfig;
 use crate::core::RaftCore;
 use crate::error::Failure;
 use crate::identity::{Identity, is_empty};
 use crate::levels::INITIAL_LEVEL;
 use crate::raft_id::RaftId;
-use crate::transport::{DescriptionV3, Refusal, SenderV3, inquire};
+use crate::transport::{DescriptionV3, Refusal, SenderV3, inquire, inquire_as};
 
 /// Interval between two rounds of inquiries, plus jitter.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
+
+/// Two successive rounds of [`majority_would_repair`] must agree. The pause between them exceeds the time for which a
+/// leader still counts a member that has just stopped towards its quorum.
+const SURVEY_ROUNDS: u32 = 4;
+const SURVEY_PAUSE: Duration = Duration::from_secs(2);
 
 /// Why an empty replica takes no part in its cluster yet.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
@@ -134,6 +141,24 @@ async fn poll_peers(core: &RaftCore) -> Result<(), Failure> {
         }
         sleep(POLL_INTERVAL + context.env.jitter(POLL_INTERVAL)).await;
     }
+}
+
+/// Whether the other members have a leader without this one, which is not running, and would repair it if it started
+/// empty. Takes a few seconds.
+pub fn majority_would_repair<'a>(net: &'a Net, config: &'a ReplicaConfig) -> BoxFuture<'a, bool> {
+    Box::pin(async move {
+        let own = Identity { cluster: config.cluster.clone(), id: RaftId::first(config.member), disk: 0 };
+        let (addresses, mut agreed_before) = (config.peer_addresses(), false);
+        for _ in 0..SURVEY_ROUNDS {
+            let responses = join_all(addresses.iter().map(|address| inquire_as(net, &own, None, address))).await;
+            let agrees = reason_to_wait(&responses, false) == Some(Waiting::ForLeader);
+            if std::mem::replace(&mut agreed_before, agrees) && agrees {
+                return true;
+            }
+            sleep(SURVEY_PAUSE.max(config.election_timeout_max * 2)).await;
+        }
+        false
+    })
 }
 
 /// Evaluates one round of inquiries. `None` if the cluster is new, newly restored, or too old to admit anyone.

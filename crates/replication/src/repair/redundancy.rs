@@ -34,8 +34,9 @@ pub struct MemberRole {
 }
 
 impl Redundancy {
-    pub(crate) fn of(membership: &Membership, Context { identity, timing, .. }: &Context) -> Self {
-        let alive = membership.voter_ids().filter(|id| timing.is_alive(RaftId(*id))).count();
+    pub(crate) fn of(membership: &Membership, Context { identity, timing, health, .. }: &Context) -> Self {
+        let has_data = |id: RaftId| !health.flaws(id.member()).iter().any(|flaw| flaw.bars_leading());
+        let alive = membership.voter_ids().map(RaftId).filter(|id| timing.is_alive(*id) && has_data(*id)).count();
         let members = membership.nodes().map(|(id, member)| {
             let id = RaftId(*id);
             let is_learner = !is_voter(membership, id);

@@ -4,16 +4,19 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use antfarm_model::LogIndex;
+use antfarm_model::{LogIndex, MemberId, WallTime};
+use antfarm_storage::{Fact, LogEngine};
 use futures_util::future::join_all;
 use openraft::async_runtime::watch::WatchReceiver;
 use tokio::time::sleep;
 
 use super::RepairConfig;
 use super::plan::{Finding, Planner, Step, quorum_silence};
+use crate::codec::{self, Kind};
 use crate::core::RaftCore;
 use crate::error::ChangeError;
 use crate::member::RaftMember;
+use crate::membership::is_voter;
 use crate::raft_id::RaftId;
 use crate::transport::{ContactV3, DescriptionV3, Purpose, Request, Response, admit, inquire};
 use crate::types::{Membership, StoredMembership};
@@ -26,6 +29,16 @@ const STABLE_FOR: Duration = Duration::from_secs(2);
 
 /// How long to wait for a voter's report, not counting measured latency.
 const REPORT_TIMEOUT: Duration = Duration::from_millis(500);
+
+/// The storage key of when this member replaced a voter, and which. See
+/// [`INITIAL_LEVEL`](crate::levels::INITIAL_LEVEL) for its form.
+pub(crate) const REPAIRED: Fact = Fact::PeerDisk(u64::MAX - 2);
+
+pub(crate) fn stored_repair(engine: &dyn LogEngine) -> Option<(WallTime, MemberId)> {
+    codec::decode::<(u64, u64)>(Kind::Repaired, &engine.fact(REPAIRED)?)
+        .ok()
+        .map(|(at, id)| (WallTime(at), MemberId(id)))
+}
 
 pub(crate) struct Repairer {
     core: Arc<RaftCore>,
@@ -62,6 +75,7 @@ impl Repairer {
             if !self.repaired.is_subset(&before) {
                 self.started_at = Some(self.core.context.env.monotonic());
             }
+            self.record_own_repair(stored.membership());
             if leads {
                 self.examine(&stored).await;
                 sleep(TICK).await;
@@ -71,6 +85,16 @@ impl Repairer {
                     return;
                 }
             }
+        }
+    }
+
+    /// Stores the time while this member is about to replace a voter, so that its warning outlasts a restart.
+    fn record_own_repair(&self, current: &Membership) {
+        let core = &self.core;
+        let replaces = current.get_node(&core.id().0).and_then(|own| own.replaces);
+        if let Some(replaced) = replaces.filter(|_| !is_voter(current, core.id())) {
+            let record = codec::encode(Kind::Repaired, &(core.context.env.wall_ms(), replaced.member().0));
+            core.engine.save_fact(REPAIRED, record, Box::new(drop)); // a failed write stops the replica
         }
     }
 

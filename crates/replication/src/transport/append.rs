@@ -50,6 +50,9 @@ impl Appender {
     }
 
     async fn send_if_missing(&mut self, append: AppendV1, last: Option<LogId>) -> Result<Response, CallError> {
+        if last.is_some() {
+            self.context.health.entries_released().await;
+        }
         // Without this probe, a new leader would search for the end of the follower's log by sending full batches, most
         // of which the follower already has. To avoid that, first send an empty request that checks whether the
         // follower has `last`, and send the batch only if it does not.

@@ -63,6 +63,8 @@ fn fuzzed_requests_of_peers_are_rejected_or_round_trip() {
                 | Request::Transfer(_)
                 | Request::Status
                 | Request::Contact(_)
+                | Request::Health(_)
+                | Request::Padding(_)
                 | Request::SnapshotChunk(_)
                 | Request::SnapshotEnd(_)
                 | Request::ProcessStart

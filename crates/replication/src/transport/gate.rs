@@ -1,4 +1,4 @@
-//! Stops a leader from sending when it has lost its quorum or its disk has stalled, so that followers can replace it.
+//! Stops a leader from sending when it has lost its quorum, its disk or its data, so that followers can replace it.
 //!
 //! If the network loses only the responses, each heartbeat and entry still resets the followers' election timers.
 //! openraft's [`quorum_loss_probe_interval`](openraft::Config) cannot follow the measured timeouts and ignores the
@@ -44,6 +44,9 @@ impl Gate {
     /// Whether the leader must not send to `target`. Sending resumes when a quorum responds to the requests in flight.
     pub(super) fn is_closed(&self, target: RaftId) -> bool {
         let timing = &self.context.timing;
+        if self.context.health.is_barred() {
+            return true;
+        }
         if timing.is_alone() || planted(Bug::NeverSilent) {
             return false;
         }

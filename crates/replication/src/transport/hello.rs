@@ -34,11 +34,14 @@ const MAGIC: [u8; 8] = *b"ANTFQUEN";
 /// The protocol version of Antfarm 0.1.0.
 pub(super) const PROTOCOL: u16 = 1;
 
-/// The newest protocol version that this build supports.
+/// The protocol version of an ordinary handshake.
 const NEWEST_PROTOCOL: u16 = 2;
 
 /// The protocol version of a hello that starts an [inquiry](super::inquiry) instead of a handshake.
 const INQUIRY_PROTOCOL: u16 = 3;
+
+/// The protocol version of a connection for [health checks](super::health). Its handshake is that of version 2.
+pub(super) const HEALTH_PROTOCOL: u16 = 4;
 
 /// The frame size limit during the handshake. No valid handshake message is longer.
 const MAX_BYTES: usize = 4 << 10;
@@ -152,8 +155,13 @@ pub(super) async fn request_welcome(net: &Net, own: &identity::Identity, address
 }
 
 /// Sends an inquiry to member `to` in any generation, or to [`ANY_MEMBER`].
-pub(super) async fn send_inquiry(context: &Context, address: &str, to: RaftId) -> io::Result<(Connection, WelcomeV1)> {
-    send_hello(&context.net, &context.identity, address, (to, Purpose::Probe), INQUIRY_PROTOCOL).await
+pub(super) async fn send_inquiry(
+    net: &Net,
+    own: &identity::Identity,
+    address: &str,
+    to: RaftId,
+) -> io::Result<(Connection, WelcomeV1)> {
+    send_hello(net, own, address, (to, Purpose::Probe), INQUIRY_PROTOCOL).await
 }
 
 async fn send_hello(
@@ -182,7 +190,7 @@ struct Dial<'a> {
 
 impl Dial<'_> {
     async fn connect(&self, min_protocol: u16) -> Result<Connection, HandshakeError> {
-        let (mut connection, mut welcome) = self.send_hello(NEWEST_PROTOCOL).await?;
+        let (mut connection, mut welcome) = self.send_hello(min_protocol.max(NEWEST_PROTOCOL)).await?;
         if min_protocol == PROTOCOL
             && matches!(welcome, WelcomeV1::Refused(Refusal::OtherProtocol { ours: PROTOCOL, .. }))
         {
@@ -315,9 +323,10 @@ fn denied(cause: String) -> HandshakeError {
 }
 
 /// Checks a hello's protocol version, cluster name and target member.
-fn check_hello(hello: &HelloV1, Context { identity, disks, lineage, .. }: &Context) -> Result<(), Refusal> {
+fn check_hello(hello: &HelloV1, Context { identity, disks, lineage, levels, .. }: &Context) -> Result<(), Refusal> {
     let other_protocol = Err(Refusal::OtherProtocol { ours: NEWEST_PROTOCOL, theirs: hello.protocol });
-    if !(PROTOCOL..=INQUIRY_PROTOCOL).contains(&hello.protocol) {
+    let newest = if levels.reports_health() { HEALTH_PROTOCOL } else { INQUIRY_PROTOCOL };
+    if !(PROTOCOL..=newest).contains(&hello.protocol) {
         return other_protocol;
     }
     if hello.cluster != identity.cluster {

@@ -11,10 +11,12 @@
 use std::io;
 use std::time::Duration;
 
+use antfarm_env::Net;
 use serde::{Deserialize, Serialize};
 use tokio::time::timeout;
 
 use crate::codec::Kind;
+use crate::identity::Identity;
 use crate::raft_id::RaftId;
 use crate::transport::hello::{self, ANY_MEMBER, Connection, Refusal, WelcomeV1};
 use crate::transport::peers::Context;
@@ -53,7 +55,17 @@ pub(crate) async fn inquire(
     member: Option<RaftId>,
     address: &str,
 ) -> Option<Result<DescriptionV3, Refusal>> {
-    match timeout(TIMEOUT, hello::send_inquiry(context, address, member.unwrap_or(ANY_MEMBER))).await.ok()?.ok()?.1 {
+    inquire_as(&context.net, &context.identity, member, address).await
+}
+
+/// [`inquire`] without a running replica.
+pub(crate) async fn inquire_as(
+    net: &Net,
+    own: &Identity,
+    member: Option<RaftId>,
+    address: &str,
+) -> Option<Result<DescriptionV3, Refusal>> {
+    match timeout(TIMEOUT, hello::send_inquiry(net, own, address, member.unwrap_or(ANY_MEMBER))).await.ok()?.ok()?.1 {
         WelcomeV1::Description(description) => Some(Ok(description)),
         WelcomeV1::Refused(refusal) => Some(Err(refusal)),
         WelcomeV1::Welcome { .. } | WelcomeV1::Introduction { .. } => None,
@@ -63,7 +75,7 @@ pub(crate) async fn inquire(
 /// Gives the Raft id `id` to the queen at `address`, if it has the empty disk `disk`.
 pub(crate) async fn admit(context: &Context, id: RaftId, disk: u64, address: &str) -> io::Result<()> {
     let exchange = async {
-        let (mut connection, welcome) = hello::send_inquiry(context, address, id).await?;
+        let (mut connection, welcome) = hello::send_inquiry(&context.net, &context.identity, address, id).await?;
         if matches!(welcome, WelcomeV1::Description(DescriptionV3::Empty { disk: found, .. }) if found == disk) {
             connection.send(Kind::Admission, &id).await?;
             // Wait until the peer closes the connection, because closing it here could discard the message.

@@ -18,6 +18,7 @@ use openraft::raft::{
 use openraft::{OptionalSend, RPCTypes, RaftNetworkFactory, RaftNetworkV2, StorageError};
 
 use crate::blocking::{SlowDrop, may_block};
+use crate::compaction::Compaction;
 use crate::member::RaftMember;
 use crate::raft_id::RaftId;
 use crate::record::RepairsV3;
@@ -38,6 +39,7 @@ pub(crate) struct NetworkFactory {
     pub(crate) context: Arc<Context>,
     pub(crate) peers: Arc<Peers>,
     pub(crate) files: SnapshotFiles,
+    pub(crate) compaction: Compaction,
     pub(crate) gate: Gate,
 }
 
@@ -46,6 +48,7 @@ pub(crate) struct Network {
     context: Arc<Context>,
     peers: Arc<Peers>,
     files: SnapshotFiles,
+    compaction: Compaction,
     target: RaftId,
     address: String,
     gate: Gate,
@@ -65,7 +68,16 @@ impl NetworkFactory {
             purpose,
             missing_from: u64::MAX,
         };
-        Network { context, peers, files: self.files.clone(), target, address, gate, appender }
+        Network {
+            context,
+            peers,
+            files: self.files.clone(),
+            compaction: self.compaction.clone(),
+            target,
+            address,
+            gate,
+            appender,
+        }
     }
 }
 
@@ -114,7 +126,8 @@ impl Network {
         let SnapshotContent::File(file) = snapshot.snapshot else {
             return Err(storage_error(io::Error::other("a snapshot that is still arriving cannot be sent")));
         };
-        let (meta, reader) = may_block(|| snapshot::open(&self.files, &file)).map_err(storage_error)?;
+        let (meta, reader) =
+            may_block(|| snapshot::open(&self.files, &file)).map_err(|error| self.unreadable(&error))?;
         let mut reader = SlowDrop::new(reader);
         let begin = match RepairsV3::of(meta.last_membership.membership()) {
             None => Request::SnapshotBegin(SnapshotHead::from(&meta)),
@@ -123,7 +136,7 @@ impl Network {
         self.snapshot_step(begin).await?;
         let (mut bytes, mut crc) = (0, 0);
         while let Some(chunk) =
-            may_block(|| reader.get_mut().next_chunk()).map_err(|error| storage_error(io::Error::other(error)))?
+            may_block(|| reader.get_mut().next_chunk()).map_err(|error| self.unreadable(&io::Error::other(error)))?
         {
             bytes += chunk.len() as u64;
             crc = crc32c::crc32c_append(crc, &chunk);
@@ -133,6 +146,13 @@ impl Network {
         let answer = self.snapshot_step(Request::SnapshotEnd(end)).await?;
         let Response::Installed { vote } = answer else { return Err(unexpected().into()) };
         Ok(SnapshotResponse::new(vote.into()))
+    }
+
+    /// A storage error would stop this replica, although the state in its memory is intact. The scrub writes a new
+    /// snapshot instead, and openraft repeats the transfer.
+    fn unreadable(&self, error: &io::Error) -> StreamingError<Types> {
+        self.compaction.suspect_snapshot();
+        RPCError::Unreachable(Unreachable::new(error)).into()
     }
 
     async fn snapshot_step(&self, request: Request) -> Result<Response, StreamingError<Types>> {

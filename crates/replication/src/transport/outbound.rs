@@ -14,6 +14,7 @@ use tokio::sync::{mpsc, oneshot};
 use tokio::time::{Instant, sleep_until, timeout};
 
 use crate::codec::{self, Kind};
+use crate::health::Check;
 use crate::raft_id::RaftId;
 use crate::record::invalid;
 use crate::transport::frame::{encode_frame, write_rest};
@@ -277,8 +278,11 @@ impl ConnectionTask {
     fn record_contact(&self, response: &Response) {
         self.context.timing.record_seen(self.member);
         // A member replies to a ping whichever leader it follows.
-        if self.purpose != Purpose::Control && !matches!(response, Response::ProcessStart(_)) {
+        if self.purpose != Purpose::Control && !matches!(response, Response::ProcessStart(_) | Response::Failed) {
             self.context.timing.record_following(self.member);
+            if self.purpose != Purpose::Heartbeat && self.context.timing.votes_with(self.member) {
+                self.context.health.pass(Check::Commit);
+            }
         }
     }
 }
@@ -341,6 +345,7 @@ pub(super) mod tests {
             regressions: crate::regressions::Regressions::default(),
             role: watch::Sender::default(),
             admission: crate::repair::Admission::new(false),
+            health: crate::health::Health::new(env.clone()),
             env,
         })
     }

@@ -9,6 +9,7 @@ use antfarm_planted::{Bug, planted};
 use antfarm_storage::QueueLength;
 use tokio::sync::watch;
 
+use crate::health::Health;
 use crate::identity::{Identity, PeerDisks};
 use crate::levels::Levels;
 use crate::lineage::Lineage;
@@ -42,6 +43,7 @@ pub(crate) struct Context {
     pub(crate) lineage: Lineage,
     pub(crate) regressions: Regressions,
     pub(crate) admission: Admission,
+    pub(crate) health: Health,
     pub(crate) role: watch::Sender<Role>,
 }
 

@@ -4,13 +4,14 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::future::{join, join_all};
+use futures_util::future::{join_all, join3};
 use tokio::sync::watch;
 use tokio::time::sleep;
 
 use crate::member::RaftMember;
 use crate::raft_id::RaftId;
 use crate::timing::PING_INTERVAL;
+use crate::transport::health::check_peer;
 use crate::transport::peers::{Context, Peers};
 use crate::transport::standby::keep_open;
 use crate::transport::wire::{Purpose, Request};
@@ -27,7 +28,9 @@ pub(crate) async fn ping_members(
         let mut others = members.borrow_and_update().clone();
         others.retain(|id, _| id.member() != context.identity.id.member());
         let pings = join_all(others.iter().map(|(id, member)| {
-            join(ping(&context, &peers, *id, &member.raft), keep_open(&context, &peers, *id, &member.raft))
+            let (id, address) = (*id, &member.raft);
+            let (ping, keep_open) = (ping(&context, &peers, id, address), keep_open(&context, &peers, id, address));
+            join3(ping, keep_open, check_peer(&context, id, address))
         }));
         tokio::select! {
             biased;

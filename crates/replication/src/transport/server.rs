@@ -45,6 +45,9 @@ const WRITE_TIMEOUT: Duration = Duration::from_secs(3);
 /// resending the request.
 const PROGRESS_INTERVAL: Duration = Duration::from_millis(100);
 
+/// A connection for probes is closed after this long without a request, because no newer one replaces it.
+const PROBE_IDLE_TIMEOUT: Duration = Duration::from_secs(15);
+
 /// The pause after a failed accept, for example when file descriptors have run out.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
 
@@ -162,6 +165,7 @@ impl Handler {
                 biased;
                 Ok(()) | Err(_) = &mut *replaced => return Err(ClosedBy::ThisSide),
                 frame = self.receive(member, purpose, &mut connection) => frame?,
+                () = async { sleep(PROBE_IDLE_TIMEOUT).await }, if purpose == Purpose::Probe => return Err(ClosedBy::ThisSide),
             };
             if self.context.removed.contains(member) {
                 return Err(ClosedBy::ThisSide); // the peer's next handshake is refused with the reason
@@ -258,6 +262,12 @@ impl Handler {
     ) -> io::Result<Response> {
         let raft = &self.raft;
         Ok(match request {
+            _ if request.needs_disk() && self.context.health.has_lost_files() => Response::Failed,
+            Request::Health(report) => {
+                self.context.health.receive(member.member(), *report);
+                Response::Health(self.context.health.own_report())
+            }
+            Request::Padding(_) => Response::Ack,
             Request::Append(request) => {
                 let request = convert::append_from_wire(&request)?;
                 if purpose == Purpose::Heartbeat {

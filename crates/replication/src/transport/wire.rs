@@ -3,6 +3,7 @@
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
+use crate::health::Report;
 use crate::raft_id::RaftId;
 use crate::record::{LogIdV1, RepairsV3, VoteV1};
 use crate::snapshot::SnapshotHead;
@@ -53,12 +54,32 @@ pub(crate) enum Request {
     SnapshotBeginV3(SnapshotHead, RepairsV3),
     /// Asks for the receiver's contact with another member. The response is [`Response::Contact`]. Needs level 3.
     Contact(RaftId),
+    /// The sender's health. The response is [`Response::Health`].
+    Health(Box<Report>),
+    /// Tests whether a large message arrives. The response is [`Response::Ack`].
+    Padding(Bytes),
 }
 
 impl Request {
     /// The protocol version that introduced this request.
     pub(super) fn protocol(&self) -> u16 {
+        if matches!(self, Self::Health(_) | Self::Padding(_)) {
+            return super::hello::HEALTH_PROTOCOL;
+        }
         if matches!(self, Self::SupportedLevel | Self::InitialLevel(_)) { 2 } else { 1 }
+    }
+
+    /// Whether a response would promise that something is on the receiver's disk.
+    pub(super) fn needs_disk(&self) -> bool {
+        matches!(
+            self,
+            Self::Append(_)
+                | Self::Vote(_)
+                | Self::PreVote(_)
+                | Self::SnapshotBegin(_)
+                | Self::SnapshotBeginV3(..)
+                | Self::SnapshotEnd(_)
+        )
     }
 }
 
@@ -81,6 +102,7 @@ pub(crate) enum Response {
     Progress,
     SupportedLevel(u16),
     Contact(ContactV3),
+    Health(Box<Report>),
 }
 
 /// What one member knows of another.

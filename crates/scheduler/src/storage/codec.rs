@@ -133,7 +133,8 @@ fn encode_graph(graph: &GraphDefinition, controls: &ControlsV2, constraints: &Co
 }
 
 /// Decodes a graph without validating it.
-pub(crate) fn decode_graph(bytes: &[u8]) -> Result<GraphDefinition, Refusal> {
+#[doc(hidden)]
+pub fn decode_graph(bytes: &[u8]) -> Result<GraphDefinition, Refusal> {
     let workflow = |(graph, controls, constraints): WorkflowV2| graph.thaw().with(controls.thaw(), constraints.thaw());
     let decode = |blob: Blob<'_>| match blob.version {
         1 => blob.decode::<GraphV1>().map(|graph| Ok(graph.thaw())),

@@ -2,10 +2,10 @@
 
 use std::fs::{self, File, OpenOptions, TryLockError};
 use std::io::{self, ErrorKind, Read, Write};
-use std::os::unix::fs::{FileExt, PermissionsExt};
+use std::os::unix::fs::{FileExt, MetadataExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 
-use rustix::fs::{FallocateFlags, fallocate, statvfs};
+use rustix::fs::{Advice, FallocateFlags, fadvise, fallocate, statvfs};
 use rustix::io::Errno;
 
 use crate::StorageError;
@@ -106,6 +106,12 @@ impl Disk for SystemDisk {
         Some(DiskInodes { total: found.f_files, free: found.f_favail })
     }
 
+    fn evict(&self, path: &Path) {
+        if let Ok(file) = File::open(path) {
+            let _ = fadvise(file, 0, None, Advice::DontNeed); // only advice; the read that follows reports any error
+        }
+    }
+
     fn make_private(&self, path: &Path) -> Result<(), StorageError> {
         let mode = fs::metadata(path).map(|found| found.permissions().mode() & 0o700);
         let changed = mode.and_then(|mode| fs::set_permissions(path, fs::Permissions::from_mode(mode)));
@@ -164,6 +170,14 @@ impl DiskFile for SystemFile {
 
     fn sync(&self) -> Result<(), StorageError> {
         self.file.sync_data().map_err(|error| StorageError::io(&self.path, "syncing", error))
+    }
+
+    fn check_linked(&self) -> Result<(), StorageError> {
+        let identity = |metadata: io::Result<fs::Metadata>| {
+            metadata.map(|it| (it.dev(), it.ino())).map_err(|error| StorageError::io(&self.path, "looking for", error))
+        };
+        let is_same = identity(fs::metadata(&self.path))? == identity(self.file.metadata())?;
+        if is_same { Ok(()) } else { Err(StorageError::replaced(&self.path)) }
     }
 }
 

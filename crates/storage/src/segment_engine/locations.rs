@@ -1,12 +1,13 @@
 //! The in-memory index from log indices to record locations in the segments.
 
 use std::collections::{BTreeMap, VecDeque};
+use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use bytes::Bytes;
 
-use crate::disk::DiskFile;
+use crate::disk::{DiskFile, read_range};
 use crate::engine::Record;
 use crate::engine_name::SEGMENT_SUFFIX;
 use crate::error::{Damage, Item, StorageError};
@@ -43,6 +44,8 @@ pub(super) struct Locations {
     /// The log index of the first element of `records`.
     first: u64,
     records: VecDeque<Location>,
+    /// The byte positions of the last durable write. Before this process's first write, an empty range at the log's end.
+    pub(super) last_write: Range<u64>,
 }
 
 /// An update to the index of locations.
@@ -68,6 +71,12 @@ impl Locations {
     /// Registers a new last segment.
     pub(super) fn add_segment(&mut self, file: Arc<SegmentFile>) {
         self.segments.insert(file.position, Segment { file, last: None });
+    }
+
+    /// The segments in order, each with the position at which its durable data ends.
+    pub(super) fn extents(&self) -> impl Iterator<Item = (Arc<SegmentFile>, u64)> {
+        let ends = self.segments.keys().skip(1).copied().chain([self.last_write.end]);
+        self.segments.values().map(|segment| Arc::clone(&segment.file)).zip(ends)
     }
 
     pub(super) fn apply(&mut self, update: &LocationUpdate) {
@@ -125,16 +134,10 @@ impl Located {
     /// Reads a record with a payload of `length` bytes.
     pub(super) fn read(&self, length: u32) -> Result<Record, StorageError> {
         let damaged = |what| StorageError::damaged(&self.file.path, what);
-        let mut bytes = vec![0; RECORD_HEAD + size_of::<u64>() + length as usize];
-        let mut offset = self.location.position - self.file.position;
-        let mut rest = bytes.as_mut_slice();
-        while !rest.is_empty() {
-            let count = self.file.file.read_at(offset, rest)?;
-            if count == 0 {
-                return Err(damaged(Damage::Malformed { item: Item::Record(self.index) }));
-            }
-            offset += count as u64;
-            rest = &mut rest[count..];
+        let stored_length = RECORD_HEAD + size_of::<u64>() + length as usize;
+        let bytes = read_range(&*self.file.file, self.location.position - self.file.position, stored_length)?;
+        if bytes.len() < stored_length {
+            return Err(damaged(Damage::Malformed { item: Item::Record(self.index) }));
         }
         let stored = format::decode_record(&bytes, self.location.previous_crc);
         let content = stored.and_then(|stored| Operation::decode(stored.kind, stored.content));

@@ -63,6 +63,7 @@ pub(super) fn recover(disk: &dyn Disk, folder: &Path) -> Result<Recovered, Stora
         }
         (found.end, found.chain) = (scan.position, scan.chain);
     }
+    found.locations.last_write = found.end..found.end;
     disk.sync_folder(folder)?;
     found.check_complete().map_err(|what| StorageError::damaged(folder, what))?;
     found.view.set_vote_and_facts(found.metadata.vote.clone(), found.metadata.facts.clone());

@@ -117,6 +117,7 @@ impl GroupWriter for Writer {
         if is_new {
             locations.add_segment(Arc::clone(&current.segment));
         }
+        locations.last_write = durable..self.end;
         for update in &updates {
             locations.apply(update);
         }

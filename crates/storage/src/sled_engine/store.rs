@@ -123,6 +123,11 @@ impl SledStore {
         &self.folder
     }
 
+    /// The log position up to which sled has written its file, exclusive.
+    pub(super) fn written_to(&self) -> i64 {
+        self.db.context.pagecache.log.stable_offset() + 1
+    }
+
     /// Applies a batch. Call it inside [`SledStore::guarded`].
     pub(super) fn apply(&self, batch: Batch) -> Result<(), StorageError> {
         self.db.apply_batch(batch).map_err(|error| engine_error(&self.folder, error))

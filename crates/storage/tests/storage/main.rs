@@ -5,4 +5,5 @@ mod engine_conformance;
 mod journal_file;
 mod killed_process;
 mod memory_engine;
+mod scrub;
 mod snapshot_files;

@@ -714,6 +714,13 @@ AlarmName = Literal[
     "repair_pending",
     "refused_by_foragers",
     "backup_overdue",
+    "queen_unfit",
+    "leader_replaced",
+    "foragers_relayed",
+    "files_damaged",
+    "queen_repaired",
+    "two_voters",
+    "dns_failing",
 ]
 
 

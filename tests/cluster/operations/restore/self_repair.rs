@@ -29,7 +29,7 @@ pub(super) fn await_repair(queen: &Queen) {
 }
 
 /// Waits until `cluster status --all` exits with `code` and prints `text`.
-fn await_status(cluster: &Cluster, code: i32, text: &str) {
+pub(super) fn await_status(cluster: &Cluster, code: i32, text: &str) {
     wait_until(text, GRAPH_TIMEOUT, || {
         let status = cluster.antfarm(&["cluster", "status", "--all"]);
         ensure!(status.code == Some(code) && status.stdout.contains(text), "{}", status.stdout);
@@ -37,7 +37,7 @@ fn await_status(cluster: &Cluster, code: i32, text: &str) {
     });
 }
 
-fn await_unready(queen: &Queen, reason: &str) {
+pub(super) fn await_unready(queen: &Queen, reason: &str) {
     wait_until(reason, GRAPH_TIMEOUT, || {
         let ready = queen.http().get("/readyz")?;
         ensure!(ready.status == 503 && ready.body.contains(reason), "{}", ready.body);
@@ -95,6 +95,9 @@ fn queens_that_all_come_back_empty_are_unhealthy_while_the_old_foragers_refuse_t
     restart_empty(&cluster, &Vec::from_iter(cluster.queens()));
     await_status(&cluster, 3, "refused_by_foragers");
     cluster.queens().iter().for_each(|queen| await_unready(queen, "antfarm cluster restore"));
+    let refused =
+        cluster.queen(1).http().post("/v1/graphs", r#"{"nodes": {"a": {"tool": "noop"}}}"#).expect("it responds");
+    assert!(refused.status == 503 && refused.body.contains("started without its data"), "{}", refused.body);
 
     let empty = await_backup(0);
     assert!(cluster.antfarm(&["drill", "run", "transfer", "--yes"]).exits(4).stderr.contains("refused_by_foragers"));

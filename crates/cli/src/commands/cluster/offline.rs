@@ -6,16 +6,16 @@ use std::fs::File;
 use std::io::BufReader;
 use std::path::{Path, PathBuf};
 
-use antfarm_model::MemberId;
-use antfarm_queen::{EngineKind, QueenConfig, QueenOptions};
+use antfarm_model::{LogIndex, MemberId};
+use antfarm_queen::{QueenConfig, QueenOptions};
 use antfarm_replication::Member;
 use antfarm_replication::backup::{self, BackupError, Verified};
-use antfarm_replication::offline::{Store, Stored};
+use antfarm_replication::offline::{OfflineError, Store, Stored};
 use antfarm_scheduler::{InstanceState, State};
-use anyhow::Context;
 use clap::Args;
 use serde::Serialize;
 
+use super::replay::replay;
 use crate::daemon::data_dir::DataDir;
 use crate::daemon::{ConfigText, key_and_value};
 use crate::exit::Stop;
@@ -67,15 +67,26 @@ pub(super) fn load_backup(path: &Path) -> anyhow::Result<(Verified, State)> {
     })
 }
 
-pub(super) fn read_data(dir: &DataDir) -> anyhow::Result<(Store, Stored, EngineKind)> {
-    let (store, engine) = dir.open()?;
-    let stored = store.read().with_context(|| format!("cannot read {}", dir.path().display()))?;
-    Ok((store, stored, engine))
+/// The error for data that cannot be replayed.
+pub(super) fn unreadable(dir: &DataDir, error: OfflineError) -> anyhow::Error {
+    let error = if let OfflineError::BadEntry(bad) = &error {
+        anyhow::Error::msg(bad.advice())
+    } else if let OfflineError::InSnapshot(_) = &error {
+        return Stop::refused(error.to_string());
+    } else {
+        error.into()
+    };
+    error.context(format!("cannot read {}", dir.path().display()))
 }
 
-/// Like [`read_data`], but fails if the data belongs to another queen or cluster than `config`.
-pub(super) fn read_own_data(dir: &DataDir, config: &QueenConfig) -> anyhow::Result<(Store, Stored)> {
-    let (store, stored, _) = read_data(dir)?;
+/// Replays the entries before `until`, or all. Fails if the data belongs to another queen or cluster than `config`.
+pub(super) fn read_own_data(
+    dir: &DataDir,
+    config: &QueenConfig,
+    until: Option<LogIndex>,
+) -> anyhow::Result<(Store, Stored)> {
+    let (store, _) = dir.open()?;
+    let stored = replay(&store, until).map_err(|error| unreadable(dir, error))?;
     let (cluster, member) = (stored.cluster(), stored.member());
     if (cluster, member) != (&config.cluster_id, config.id) {
         return Err(Stop::refused(format!(
@@ -86,6 +97,11 @@ pub(super) fn read_own_data(dir: &DataDir, config: &QueenConfig) -> anyhow::Resu
         )));
     }
     Ok((store, stored))
+}
+
+/// Describes the divergence for which a queen was fenced, if it was.
+pub(super) fn divergence(store: &Store) -> Option<String> {
+    store.diverged_at().map(|index| format!("this queen's state differed from the majority's at log index {index}"))
 }
 
 pub(super) fn member_ids<'a>(ids: impl IntoIterator<Item = &'a MemberId>) -> String {

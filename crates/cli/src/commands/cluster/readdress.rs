@@ -32,7 +32,7 @@ impl Readdress {
     pub(super) async fn run(&self, console: &Console) -> anyhow::Result<Exit> {
         let (config, _) = self.queen.read()?;
         let dir = DataDir::lock_existing(&config.data_dir)?;
-        let (store, stored) = offline::read_own_data(&dir, &config)?;
+        let (store, stored) = offline::read_own_data(&dir, &config, None)?;
         let mut addresses = offline::configured_members(&config);
         addresses.extend(self.member.iter().cloned());
         let members = relocated(&stored.members, &addresses)?;

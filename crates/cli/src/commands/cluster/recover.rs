@@ -3,12 +3,13 @@
 use std::collections::BTreeMap;
 
 use antfarm_env::{Env, Net, SystemEnvironment, TcpNetwork};
-use antfarm_model::MemberId;
+use antfarm_model::{LogIndex, MemberId};
 use antfarm_replication::offline::{PeerState, Stored};
 use clap::Args;
 use serde::Serialize;
 
 use super::offline;
+use super::replay::Dropped;
 use super::restore::{Fences, Restored};
 use crate::console::Console;
 use crate::daemon::data_dir::DataDir;
@@ -32,6 +33,12 @@ pub(super) struct Recover {
     /// Members that are gone although something else accepts connections at their Raft address
     #[arg(long, value_name = "ID[,ID…]", value_delimiter = ',')]
     assume_dead: Vec<u64>,
+    /// Keep only the log entries before INDEX, if that entry stops every queen; `cluster inspect --until` is a preview
+    #[arg(long, value_name = "INDEX")]
+    until: Option<u64>,
+    /// Use this queen's data although its state was found to differ from the majority's
+    #[arg(long)]
+    accept_diverged: bool,
     #[command(flatten)]
     fences: Fences,
 }
@@ -42,6 +49,8 @@ struct Recovered {
     restored: Restored,
     /// The number of log entries that are kept although the surviving queen did not know whether they were committed.
     unconfirmed_entries: u64,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    dropped: Option<Dropped>,
 }
 
 impl Recover {
@@ -51,7 +60,15 @@ impl Recover {
         let tls = options.start_tls(&Env::new(SystemEnvironment::current()), &config)?;
         let peers = tls.map_or_else(|| tcp.clone(), |tls| tls.network(tcp.clone(), options.tls_allow_plaintext));
         let dir = DataDir::lock_existing(&config.data_dir)?;
-        let (_, stored) = offline::read_own_data(&dir, &config)?;
+        let until = self.until.map(LogIndex);
+        let (store, stored) = offline::read_own_data(&dir, &config, until)?;
+        if let Some(divergence) = offline::divergence(&store).filter(|_| !self.accept_diverged) {
+            return Err(Stop::refused(format!(
+                "{divergence}: recover another queen or restore a backup; if there is neither, add --accept-diverged"
+            )));
+        }
+        let dropped = until.map(|until| Dropped::after(&stored.state, &store, until)).transpose()?;
+        drop(store);
         let found = stored.survey(&tcp, &peers).await;
         for (id, state) in &found {
             console.info(&format!("queen {id} at {}: {}", stored.members[id].raft, describe(state)));
@@ -62,9 +79,13 @@ impl Recover {
         let unconfirmed_entries = stored.state.applied().index.0 - stored.committed.0;
         let voters =
             if self.keep_members { offline::configured_members(&config) } else { offline::only_member(&config) };
-        let restored = Restored::write(&dir, stored.state, &config, voters, &self.fences).await?;
-        let recovered = Recovered { restored, unconfirmed_entries };
-        console.result(&recovered, || recovered.restored.render())?;
+        let fences =
+            dropped.as_ref().map_or(self.fences, |it| self.fences.at_least(it.highest_fence, it.longest_lease));
+        let restored = Restored::write(&dir, stored.state, &config, voters, &fences).await?;
+        let recovered = Recovered { restored, unconfirmed_entries, dropped };
+        console.result(&recovered, || {
+            recovered.restored.render() + &recovered.dropped.as_ref().map(Dropped::render).unwrap_or_default()
+        })?;
         recovered.restored.advise(&dir, console);
         Ok(Exit::Done)
     }
@@ -76,7 +97,7 @@ impl Recover {
             found.iter().filter(|(_, state)| **state == PeerState::Running).map(|(id, _)| id).collect();
         let own = stored.member();
         let votes = stored.voters.iter().filter(|id| **id == own || running.contains(id)).count();
-        if !running.is_empty() && votes > stored.voters.len() / 2 {
+        if self.until.is_none() && !running.is_empty() && votes > stored.voters.len() / 2 {
             return Err(Stop::refused(format!(
                 "a quorum is alive: {votes} of {} voters, counting this one. Start this queen instead, and replace the \
                  lost ones with `antfarm cluster remove` and `antfarm cluster add`; that loses nothing",

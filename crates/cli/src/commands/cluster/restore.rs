@@ -46,7 +46,7 @@ pub(super) struct Restore {
     fences: Fences,
 }
 
-#[derive(Debug, Default, Args)]
+#[derive(Debug, Clone, Copy, Default, Args)]
 pub(super) struct Fences {
     /// Start epochs and fences above N, even if the clocks give a lower number; needed only after a wrong clock
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(..=RestorePlan::MAX_FENCE_ABOVE))]
@@ -121,6 +121,11 @@ impl Restore {
 }
 
 impl Fences {
+    /// Raises both values to cover log entries that are left out.
+    pub(super) fn at_least(self, fence: u64, lease: Span) -> Self {
+        Self { fence_above: self.fence_above.max(Some(fence)), previous_lease: self.previous_lease.max(Some(lease)) }
+    }
+
     /// Refuses a restore if this host's clock is behind `known`, the time recorded in the restored data. New fences
     /// derive from the clock, so a slow clock could repeat old fences.
     pub(super) fn check_clock(&self, known: WallTime) -> anyhow::Result<()> {

@@ -6,7 +6,7 @@ use antfarm_model::MemberId;
 use antfarm_replication::Leadership;
 use axum::body::Body;
 use axum::extract::Request;
-use axum::http::{HeaderName, HeaderValue, Method};
+use axum::http::{HeaderMap, HeaderName, HeaderValue, Method};
 use axum::response::Response;
 use hyper::body::Incoming;
 use hyper::client::conn::http1::SendRequest;
@@ -150,6 +150,6 @@ impl Api {
 
     /// Whether a member responds to a health probe.
     pub(crate) async fn is_alive(&self, member: MemberId) -> bool {
-        self.shared.read_from(member, (Method::HEAD, "/healthz"), PROBE_TIMEOUT).await.is_some()
+        self.shared.read_from(member, (Method::HEAD, "/healthz"), &HeaderMap::new(), PROBE_TIMEOUT).await.is_some()
     }
 }

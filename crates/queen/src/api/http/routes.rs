@@ -41,7 +41,9 @@ pub(super) fn router(api: Api, ends: &tunnel::Ends) -> Router {
         } else {
             handler
         };
-        let handler = handler.within(refuse_cross_origin).within(finish_response);
+        let handler = handler
+            .within(refuse_cross_origin)
+            .within(move |api, request, next| finish_response(api, operation, request, next));
         move |api: Api, request: Request| handler.run(api, request)
     };
     let mut router = Router::new();
@@ -92,6 +94,8 @@ fn handler(operation: Operation, ends: &tunnel::Ends) -> (Handler, Option<Leader
         Operation::ShowOverview => (Handler::new(overview::show), None),
         Operation::ShowHistory => (Handler::new(overview::history), None),
         Operation::ShowDiagnostics => (Handler::new(cluster::diagnostics::show), None),
+        Operation::ShowClusterHealth => (Handler::new(cluster::health::show), None),
+        Operation::Scrub => (Handler::new(cluster::health::scrub), None),
         Operation::ShowPosition => (Handler::new(cluster::position), current),
         Operation::PutMember => (Handler::new(members::put), proposed),
         Operation::RemoveMember => (Handler::new(members::delete), proposed),
@@ -186,13 +190,19 @@ async fn graph_schema() -> impl IntoResponse {
 /// Middleware that makes every error a problem document, counts errors, and adds the `Antfarm-Index` header.
 ///
 /// For a read, the index is taken before the handler runs. For a write, it is taken afterwards.
-async fn finish_response(api: Api, mut request: Request, next: Handler) -> Response {
+async fn finish_response(api: Api, operation: Option<Operation>, mut request: Request, next: Handler) -> Response {
     DefaultBodyLimit::disable().apply(&mut request); // `at_leader` enforces the limit of each route
-    let applied = || api.shared.replica.read(|state| state.applied().index);
+    let replica = &api.shared.replica;
+    // A health probe must not wait for a long `apply`.
+    let is_health = operation == Some(Operation::Health);
+    let applied = || if is_health { *replica.applied().borrow() } else { replica.read(|state| state.applied().index) };
     let before = (request.method() == Method::GET).then(applied);
     let is_probe = request.uri().path() == Operation::Readiness.path();
     let is_clients_read = before.is_some() && !request.headers().contains_key(FORWARDED);
-    let mut response = as_problem(next.run(api.clone(), request).await).await;
+    let mut response = match operation.map_or(Ok(()), |operation| api.check_quarantine(operation)) {
+        Ok(()) => as_problem(next.run(api.clone(), request).await).await,
+        Err(problem) => problem.into_response(),
+    };
     if is_clients_read && response.status() == StatusCode::TOO_MANY_REQUESTS {
         // A refused watcher must not keep one of the connections that the limit reserves for others.
         response.headers_mut().insert(header::CONNECTION, HeaderValue::from_static("close"));

@@ -3,6 +3,7 @@
 pub(crate) mod backup;
 pub(crate) mod diagnostics;
 pub(crate) mod digest;
+pub(crate) mod health;
 pub(crate) mod members;
 pub(crate) mod overview;
 pub(crate) mod restore;
@@ -78,6 +79,7 @@ pub(crate) async fn transfer(api: Api, _: NoQuery, body: Bytes) -> Result<Json<T
         let detail = format!("leadership has changed since this request first arrived, and queen {own} leads now");
         return Err(Problem::new(Kind::RequestExpired, detail));
     }
+    to.map_or(Ok(()), |to| api.check_successor(to))?;
     // Commit the event first, because this queen cannot append to the log after the transfer.
     api.record_cluster_change("transfer_requested", to).await?;
     match api.shared.replica.transfer(to).await {

@@ -2,23 +2,25 @@
 
 use std::time::Duration;
 
+use antfarm_model::MemberId;
 use antfarm_replication::{Leadership, Waiting};
-use axum::http::header;
+use axum::http::{HeaderMap, header};
 use axum::response::IntoResponse;
 use tokio::time::timeout;
 
 use crate::api::Api;
 use crate::api::http::problem::Problem;
+use crate::health::PADDING;
 
 /// How long a readiness check waits for this queen to apply the committed entries.
 const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Succeeds while the process runs.
-pub(crate) async fn alive() -> &'static str {
-    "alive\n"
+pub(crate) async fn alive(request: HeaderMap) -> impl IntoResponse {
+    (request.get(PADDING).map(|padding| [(PADDING, padding.clone())]), "alive\n")
 }
 
-/// Succeeds if this queen knows a leader, has applied all committed entries, and commits are not stalled. A cluster
+/// Succeeds if this queen reaches a leader, has applied all committed entries, and commits are not stalled. A cluster
 /// without foragers also must not be refused by any.
 ///
 /// Other alarms do not affect readiness. A memory or disk shortage affects all queens at once, and clients must still
@@ -32,15 +34,18 @@ pub(crate) async fn ready(api: Api) -> Result<&'static str, Problem> {
     if api.is_being_repaired() {
         return Err(Problem::not_ready("this queen is being repaired, and does not vote yet"));
     }
-    // A stray forager must not take a cluster that is in use out of service.
-    if let Some(alarm) = api.shared.alarms.refusal()
-        && replica.read(|state| state.foragers().next().is_none())
-    {
-        return Err(Problem::not_ready(alarm.message));
+    if let Some(flaw) = replica.health().flaws(api.shared.config.id).first().filter(|flaw| flaw.bars_leading()) {
+        return Err(Problem::not_ready(format!("this queen {flaw}")));
+    }
+    if let Some(cause) = api.accidental_start() {
+        return Err(Problem::not_ready(cause));
     }
     let leadership = *replica.leadership().borrow();
     let leads = match leadership {
         Leadership::Leading { .. } => true,
+        Leadership::Following { leader: Some(leader) } if api.cannot_forward_to(leader) => {
+            return Err(Problem::not_ready(format!("this queen does not reach the leader, queen {leader}, over HTTP")));
+        }
         Leadership::Following { leader: Some(_) } if api.shared.is_receiving_commits() => false,
         Leadership::Following { leader: Some(_) } => {
             return Err(Problem::not_ready("this queen has had no recent contact with the leader"));
@@ -81,6 +86,14 @@ pub(crate) async fn ready(api: Api) -> Result<&'static str, Problem> {
 }
 
 impl Api {
+    fn cannot_forward_to(&self, leader: MemberId) -> bool {
+        let members = self.shared.replica.health().assessment().members;
+        // The assessment can be older than this queen's knowledge of the leader's membership.
+        self.shared.is_receiving_commits()
+            && members.contains_key(&leader)
+            && members.get(&self.shared.config.id).is_some_and(|own| !own.reaches_api.contains(&leader))
+    }
+
     /// Whether this queen is still to replace a voter. While it catches up, its log names its previous generation.
     fn is_being_repaired(&self) -> bool {
         let redundancy = self.shared.replica.redundancy();

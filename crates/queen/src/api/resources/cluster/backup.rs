@@ -4,7 +4,6 @@ use std::io;
 use std::time::Duration;
 
 use antfarm_api::requests::NoQuery;
-use antfarm_model::WallTime;
 use antfarm_replication::backup;
 use axum::body::Body;
 use axum::http::header;
@@ -34,11 +33,12 @@ pub(crate) async fn get(api: Api, _: NoQuery) -> Result<Response, Problem> {
         return Err(Problem::not_ready("this queen has no state yet: try another queen"));
     }
     let (env, cluster) = (api.shared.env.clone(), api.shared.config.cluster_id.clone());
+    let taken_at = api.shared.cluster_wall().max(api.shared.replica.read(antfarm_scheduler::State::wall));
     let (sender, mut chunks) = mpsc::channel(CHUNKS_AHEAD);
     api.shared.env.spawn(async move {
         let mut is_complete = true;
         // `None` marks the end. If the channel closes without it, the body must not look complete.
-        for chunk in backup::encode(cluster, WallTime(env.wall_ms()), &snapshot).map(Some).chain([None]) {
+        for chunk in backup::encode(cluster, taken_at, &snapshot).map(Some).chain([None]) {
             if sender.send_timeout(chunk, SEND_TIMEOUT).await.is_err() {
                 is_complete = false;
                 break;

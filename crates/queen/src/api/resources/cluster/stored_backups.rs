@@ -2,7 +2,6 @@
 
 use antfarm_api::requests::NoQuery;
 use antfarm_api::views::BackupList;
-use antfarm_model::WallTime;
 use antfarm_scheduler::State;
 use axum::Json;
 use axum::extract::Path;
@@ -18,7 +17,7 @@ const RANGE_BYTES: usize = 2 << 20;
 pub(crate) async fn list(api: Api, _: NoQuery) -> Result<Json<BackupList>, Problem> {
     let shared = &api.shared;
     let backups = match shared.store.backups() {
-        Some(store) => list_backups(store, WallTime(shared.env.wall_ms())).await?,
+        Some(store) => list_backups(store, shared.cluster_wall()).await?,
         None => Vec::new(),
     };
     Ok(Json(BackupList {

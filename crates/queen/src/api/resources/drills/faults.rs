@@ -28,6 +28,9 @@ const PEER_TIMEOUT: Duration = Duration::from_secs(1);
 /// How long a follower may take to apply the start of a drill that the leader has acknowledged.
 const START_TIMEOUT: Duration = Duration::from_millis(100);
 
+/// The longest loss of the store. No lease depends on the store, and a leader takes longer to notice its loss.
+const MAX_STORE_FAULT: Duration = Duration::from_mins(1);
+
 pub(crate) async fn inject(
     api: Api,
     Path(id): Path<String>,
@@ -60,7 +63,8 @@ pub(crate) async fn inject(
     if term != current {
         return Err(Problem::conflict(format!("the request is for term {term}, but the term is {current}")));
     }
-    let fault = faults.inject((drill, number), kind, Duration::from_millis(duration_ms), requested_at);
+    let fault =
+        faults.inject((drill, number), kind, Duration::from_millis(duration_ms), requested_at, &api.shared.replica);
     let conflict = || Problem::conflict(format!("fault {number} is out of sequence, or another fault is active"));
     fault.or_else(repeated).map(Json).ok_or_else(conflict)
 }
@@ -72,7 +76,8 @@ pub(crate) async fn heal(api: Api, Path(id): Path<String>, _: NoQuery) -> Result
 
 impl Api {
     fn check_request(&self, request: &FaultRequest) -> Result<(), Problem> {
-        let (member, max_ms) = (self.shared.config.id, self.max_fault().as_millis());
+        let longest = if request.kind == FaultKind::LoseStore { MAX_STORE_FAULT } else { self.max_fault() };
+        let (member, max_ms) = (self.shared.config.id, longest.as_millis());
         if !self.shared.options.drills_enabled {
             let detail = format!("queen {member} does not allow faults: set `[drills] enabled = true` and restart it");
             return Err(Problem::new(Kind::Forbidden, detail));
@@ -138,8 +143,9 @@ impl Api {
     async fn is_healthy(&self, id: MemberId, address: &str) -> bool {
         let status: Option<DrillStatus> =
             self.shared.fetch_json(address, Operation::ShowDrill.path(), PEER_TIMEOUT).await;
-        status.is_some_and(|status| {
-            status.member == id.0 && status.leader.is_some() && !status.fault.is_some_and(|fault| fault.active)
-        })
+        self.shared.replica.health().flaws(id).is_empty()
+            && status.is_some_and(|status| {
+                status.member == id.0 && status.leader.is_some() && !status.fault.is_some_and(|fault| fault.active)
+            })
     }
 }

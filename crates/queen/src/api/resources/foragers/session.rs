@@ -17,6 +17,8 @@ pub(crate) async fn open(
     headers: HeaderMap,
     upgrade: WebSocketUpgrade,
 ) -> Response {
+    let is_relayed = headers.contains_key(antfarm_protocol::headers::RELAYED);
+    api.shared.faults.unless_cut_off(is_relayed, std::future::ready(())).await;
     let may_operate = !api.shared.options.auth_enabled
         || api.authenticate(&headers).await.is_ok_and(|caller| caller.role >= TokenRole::Operate);
     match PermittedName::of(peer.as_deref(), may_operate) {

@@ -1,0 +1,55 @@
+//! The health part of `antfarm cluster status`, and `antfarm cluster scrub`.
+
+use antfarm_client::Client;
+use antfarm_client::views::{ClusterHealth, Scrubbed};
+use serde_json::json;
+
+use crate::cli::Global;
+use crate::connection;
+use crate::console::Console;
+use crate::exit::Exit;
+use crate::table::Table;
+
+/// Shows who reaches whom.
+pub(super) fn links(health: &ClusterHealth) -> String {
+    let list = |items: Vec<String>| if items.is_empty() { "-".to_owned() } else { items.join(",") };
+    let ids = |ids: &[u64]| list(ids.iter().map(u64::to_string).collect());
+    let mut table = Table::new(&["from", "raft to", "http to", "foragers", "relayed", "flaws"]);
+    for member in &health.members {
+        table.row([
+            format!("queen {}", member.id),
+            ids(&member.reaches_raft),
+            ids(&member.reaches_http),
+            member.foragers.to_string(),
+            member.relayed_foragers.to_string(),
+            list(member.flaws.clone()),
+        ]);
+    }
+    format!("\n{}", table.render())
+}
+
+/// Scrubs one queen at a time, so that a majority keeps its disks to itself.
+pub(super) async fn scrub(client: &Client, global: &Global, console: &Console) -> anyhow::Result<Exit> {
+    let (mut table, mut scrubbed, mut unknown) = (Table::new(&["member", "files"]), Vec::new(), Vec::new());
+    for member in client.cluster_status().await?.cluster.members {
+        let result = connection::client(global, &[format!("{}{}", client.scheme(), member.http)])?.scrub().await;
+        let files = match &result {
+            Ok(Some(Scrubbed { damage: Some(damage), .. })) => damage.clone(),
+            Ok(Some(Scrubbed { repaired: Some(damage), .. })) => format!("intact after a new snapshot: {damage}"),
+            Ok(Some(_)) => "intact".to_owned(),
+            Ok(None) => "unknown: the queen is older than 0.3.0".to_owned(),
+            Err(error) => format!("unknown: {error}"),
+        };
+        table.row([member.id.to_string(), files]);
+        match result {
+            Ok(Some(found)) => scrubbed.push(found),
+            Ok(None) | Err(_) => unknown.push(member.id),
+        }
+    }
+    console.result(&json!({"scrubbed": scrubbed, "unknown": unknown}), || table.render())?;
+    Ok(match (scrubbed.iter().any(|found| found.damage.is_some()), unknown.is_empty()) {
+        (true, _) => Exit::Failed,
+        (false, true) => Exit::Done,
+        (false, false) => Exit::Unknown,
+    })
+}

@@ -1,0 +1,27 @@
+//! Requests about the health of the queens.
+
+use antfarm_api::Operation;
+use antfarm_api::views::{ClusterHealth, Scrubbed};
+
+use crate::address::path;
+use crate::client::Client;
+use crate::error::ClientError;
+
+impl Client {
+    /// Which queen reaches which, and why the leader last changed. `None` if the responding queen is older than 0.3.0.
+    pub async fn cluster_health(&self) -> Result<Option<ClusterHealth>, ClientError> {
+        if_supported(self.read(path(Operation::ShowClusterHealth, &[])).await)
+    }
+
+    /// Makes the responding queen verify its files. `None` if it is older than 0.3.0.
+    pub async fn scrub(&self) -> Result<Option<Scrubbed>, ClientError> {
+        if_supported(self.post(path(Operation::Scrub, &[]), &serde_json::Map::new()).await)
+    }
+}
+
+fn if_supported<T>(result: Result<T, ClientError>) -> Result<Option<T>, ClientError> {
+    match result {
+        Err(ClientError::Refused(problem)) if problem.status == 404 => Ok(None),
+        other => other.map(Some),
+    }
+}

@@ -34,6 +34,9 @@ test("the new epoch appears within 2 s after the serving leader is killed", asyn
   cluster.write("end");
   await expect(page.getByRole("heading", { level: 1 })).toHaveText("long succeeded");
   await page.getByRole("link", { name: "Cluster" }).click();
+  const health = page.getByRole("region", { name: "Health" });
+  await expect(health.getByRole("rowheader")).toHaveCount(2);
+  await expect(health).toContainText("Cause of the last election");
   await expect(page.getByRole("row", { name: `Queen ${queen.id}` })).toContainText("unreachable");
   await expect(page.getByLabel("Alarms")).toContainText(`peer_unreachable (queen ${queen.id})`);
   await expect(page.getByText("Survives 0 more failures. Spares: 0. Self-repair is on.")).toBeVisible();

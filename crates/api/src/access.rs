@@ -100,6 +100,7 @@ impl Operation {
             | Self::InjectFault
             | Self::HealFault
             | Self::Scrub
+            | Self::AcceptCluster
             | Self::AdoptStore
             | Self::PreviewPrune
             | Self::PruneStore

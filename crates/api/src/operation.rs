@@ -219,4 +219,6 @@ operations! {
     ShowClusterHealth: GET "/v1/cluster/health",
     /// Verifies this queen's log and snapshot now, and rewrites a damaged snapshot.
     Scrub: POST "/v1/cluster/scrub",
+    /// Lets a cluster take work although it seems to have started empty by accident. The other queens follow within a second.
+    AcceptCluster: POST "/v1/cluster/accept",
 }

@@ -19,12 +19,21 @@ impl Operation {
 
     /// Whether the cluster deduplicates this operation by its [`RequestKey`](crate::RequestKey).
     ///
-    /// True for every write, with three exceptions. Injecting and healing drill faults affect only one queen, must work
+    /// True for every write, with these exceptions. Injecting and healing drill faults affect only one queen, must work
     /// without a quorum, and are deduplicated by their fault number. Storing and keeping a bundle must postpone its
-    /// expiry each time, and are deduplicated by its digest. A scrub changes no state.
+    /// expiry each time, and are deduplicated by its digest. A scrub changes no state, and nothing undoes the acceptance
+    /// of a cluster.
     pub fn takes_request_key(self) -> bool {
         self.method() != Method::GET
-            && !matches!(self, Self::InjectFault | Self::HealFault | Self::Scrub | Self::PutBundle | Self::KeepBundle)
+            && !matches!(
+                self,
+                Self::InjectFault
+                    | Self::HealFault
+                    | Self::Scrub
+                    | Self::AcceptCluster
+                    | Self::PutBundle
+                    | Self::KeepBundle
+            )
     }
 
     /// Whether a duplicate of this request is harmless, even if it arrives after later requests. Below feature level 3,

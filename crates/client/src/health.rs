@@ -13,6 +13,12 @@ impl Client {
         if_supported(self.read(path(Operation::ShowClusterHealth, &[])).await)
     }
 
+    /// Lets the cluster take work although it seems to have started empty by accident. `None` if the responding queen is
+    /// older than 0.3.0.
+    pub async fn accept_cluster(&self) -> Result<Option<ClusterHealth>, ClientError> {
+        if_supported(self.post(path(Operation::AcceptCluster, &[]), &serde_json::Map::new()).await)
+    }
+
     /// Makes the responding queen verify its files. `None` if it is older than 0.3.0.
     pub async fn scrub(&self) -> Result<Option<Scrubbed>, ClientError> {
         if_supported(self.post(path(Operation::Scrub, &[]), &serde_json::Map::new()).await)

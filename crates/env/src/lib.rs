@@ -5,7 +5,8 @@
 
 mod env;
 mod memory_limit;
-mod names;
+#[doc(hidden)]
+pub mod names;
 mod net;
 mod peer;
 mod system;
@@ -17,4 +18,4 @@ pub use env::{Env, Environment, Task, Work};
 pub use net::{ByteStream, Handshake, Listener, Net, Network, Stream};
 pub use peer::{Identity, Peer};
 pub use system::{SystemClocks, SystemEnvironment};
-pub use tcp::TcpNetwork;
+pub use tcp::{PROBE_BYTES, TcpNetwork};

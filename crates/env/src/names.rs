@@ -28,8 +28,17 @@ const PROBLEM_LIFETIME: Duration = Duration::from_mins(1);
 const MAX_NAMES: usize = 1_024;
 
 /// The latest lookup of each `host:port`.
-pub(crate) struct Names(Mutex<BTreeMap<String, watch::Sender<Lookup>>>);
+#[derive(Debug, Default)]
+pub struct Names(Mutex<BTreeMap<String, watch::Sender<Lookup>>>);
 
+/// A lookup that has begun.
+#[derive(Debug)]
+pub struct Query {
+    entry: watch::Sender<Lookup>,
+    began: Instant,
+}
+
+#[derive(Debug)]
 struct Lookup {
     began: Instant,
     is_running: bool,
@@ -51,16 +60,21 @@ impl Names {
         name: &str,
         look_up: impl FnOnce(&str) -> io::Result<Vec<SocketAddr>> + Send + 'static,
     ) -> io::Result<Vec<SocketAddr>> {
-        let entry = self.entry(name);
-        if entry.send_if_modified(Lookup::begin) {
-            let (own, name, began) = (entry.clone(), name.to_owned(), std::time::Instant::now());
-            let thread = std::thread::Builder::new().name("name-lookup".to_owned()).spawn(move || {
-                let result = look_up(&name);
-                own.send_modify(|lookup| lookup.finish(result, began.elapsed()));
-            });
-            if let Err(error) = thread {
+        let start = |query: Query| {
+            let (entry, name) = (query.entry.clone(), name.to_owned());
+            let thread = std::thread::Builder::new().name("name-lookup".to_owned());
+            if let Err(error) = thread.spawn(move || query.finish(look_up(&name))) {
                 entry.send_modify(|lookup| lookup.finish(Err(error), Duration::ZERO));
             }
+        };
+        self.resolve_with(name, start).await
+    }
+
+    /// The same without a thread, for the simulator. `start` must see to it that the query is finished.
+    pub async fn resolve_with(&self, name: &str, start: impl FnOnce(Query)) -> io::Result<Vec<SocketAddr>> {
+        let entry = self.entry(name);
+        if entry.send_if_modified(Lookup::begin) {
+            start(Query { entry: entry.clone(), began: Instant::now() });
         }
         let (mut changes, deadline) = (entry.subscribe(), entry.borrow().deadline());
         let has_finished = timeout_at(deadline, changes.wait_for(|lookup| !lookup.is_running)).await.is_ok();
@@ -73,7 +87,7 @@ impl Names {
     }
 
     /// Why the latest lookup of `name` failed or was slow, if it is recent.
-    pub(crate) fn problem(&self, name: &str) -> Option<String> {
+    pub fn problem(&self, name: &str) -> Option<String> {
         let entry = self.all().get(name)?.clone();
         let lookup = entry.borrow();
         lookup.problem.clone().filter(|_| lookup.began.elapsed() < PROBLEM_LIFETIME)
@@ -93,6 +107,13 @@ impl Names {
 
     fn all(&self) -> MutexGuard<'_, BTreeMap<String, watch::Sender<Lookup>>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Query {
+    /// Gives the result to the waiting callers, and keeps it for later ones.
+    pub fn finish(self, result: io::Result<Vec<SocketAddr>>) {
+        self.entry.send_modify(|lookup| lookup.finish(result, self.began.elapsed()));
     }
 }
 

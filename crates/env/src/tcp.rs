@@ -15,6 +15,10 @@ use crate::net::{Listener, Network, Stream};
 
 type Pending<'a, T> = Pin<Box<dyn Future<Output = io::Result<T>> + Send + 'a>>;
 
+/// The size of a probe's padding. It exceeds an Ethernet packet, so that a wrong MTU stops the probe.
+#[doc(hidden)]
+pub const PROBE_BYTES: usize = 1_600;
+
 /// How long one address of a name is tried alone. It is well below the callers' shortest timeout, 300 ms.
 const HEAD_START: Duration = Duration::from_millis(100);
 

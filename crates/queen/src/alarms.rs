@@ -24,6 +24,7 @@ use antfarm_api::AlarmName;
 use antfarm_api::views::Alarm;
 use antfarm_model::{CostClass, MemberId};
 
+pub(crate) use self::lost_data::NEEDS_ACCEPTANCE;
 use self::peers::Peer;
 use self::work::WorkScan;
 use crate::shared::Shared;
@@ -64,9 +65,9 @@ impl Alarms {
         self.alarm_state().own.iter().find(|alarm| alarm.name() == AlarmName::CommitStalled).cloned()
     }
 
-    /// The `refused_by_foragers` alarm of any member, if it is raised.
-    pub(crate) fn refusal(&self) -> Option<Alarm> {
-        self.alarm_state().all.iter().find(|alarm| alarm.name() == AlarmName::RefusedByForagers).cloned()
+    /// Whether any member has raised `refused_by_foragers`.
+    fn is_refused(&self) -> bool {
+        self.alarm_state().all.iter().any(|alarm| alarm.name() == AlarmName::RefusedByForagers)
     }
 
     pub(crate) fn record_refusal(&self, now: Duration) {

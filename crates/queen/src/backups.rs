@@ -1,6 +1,6 @@
 //! When the next automatic backup is due, and the list of those in a store. The leader's task takes them.
 
-use antfarm_api::views::BackupView;
+use antfarm_api::views::{BackupView, StoredBackup};
 use antfarm_model::{Span, WallTime};
 use antfarm_scheduler::State;
 use antfarm_store::{Store, StoreError};
@@ -29,12 +29,13 @@ pub(crate) fn newest_age(state: &State, now: WallTime) -> Option<Span> {
 
 /// Lists the verified backups in a store, newest first within each cluster. The cluster with the newest comes first.
 #[doc(hidden)]
-pub fn list_backups(store: &Store, now: WallTime) -> BoxFuture<'_, Result<Vec<BackupView>, StoreError>> {
+pub fn list_backups(store: &Store, now: WallTime) -> BoxFuture<'_, Result<Vec<StoredBackup>, StoreError>> {
     Box::pin(async move {
         let views = stream::iter(store.verified_backups().await?.into_iter().rev()).map(|(id, bytes)| async move {
-            let receipt = store.backup_receipt(id).await?;
-            let receipt = receipt.as_ref();
-            Ok::<_, StoreError>(BackupView {
+            let receipt = store.receipt(id).await?;
+            let confirmed = receipt.as_ref().is_some_and(|it| it.confirmed);
+            let receipt = receipt.as_ref().map(|it| &it.contents);
+            let backup = BackupView {
                 url: store.backup_url(id),
                 cluster_uid: id.namespace.to_string(),
                 index: id.index.0,
@@ -45,11 +46,13 @@ pub fn list_backups(store: &Store, now: WallTime) -> BoxFuture<'_, Result<Vec<Ba
                 graphs: receipt.map(|it| it.graphs),
                 open_graphs: receipt.map(|it| it.open_graphs),
                 foragers: receipt.and_then(|it| it.foragers),
-            })
+            };
+            Ok::<_, StoreError>(StoredBackup { backup, confirmed })
         });
-        let views: Vec<BackupView> = views.buffered(CONCURRENT_READS).try_collect().await?;
-        let mut clusters: Vec<_> = views.chunk_by(|one, next| one.cluster_uid == next.cluster_uid).collect();
-        clusters.sort_by_key(|backups| backups[0].age_ms.unwrap_or(u64::MAX));
+        let views: Vec<StoredBackup> = views.buffered(CONCURRENT_READS).try_collect().await?;
+        let mut clusters: Vec<_> =
+            views.chunk_by(|one, next| one.backup.cluster_uid == next.backup.cluster_uid).collect();
+        clusters.sort_by_key(|backups| backups[0].backup.age_ms.unwrap_or(u64::MAX));
         Ok(clusters.concat())
     })
 }

@@ -4,9 +4,10 @@
 use std::time::Duration;
 
 use antfarm_api::Operation;
+use antfarm_env::PROBE_BYTES;
 use antfarm_model::MemberId;
 use antfarm_protocol::StoreStatus;
-use antfarm_replication::health::{Activity, Check, PROBE_BYTES, PROBE_INTERVAL};
+use antfarm_replication::health::{Activity, Check, PROBE_INTERVAL};
 use axum::http::{HeaderMap, HeaderName, HeaderValue, Method};
 use tokio::time::sleep;
 

@@ -3,6 +3,8 @@
 //! A checkpoint is the digest taken after the first entry of each interval of cluster time. A replica whose digests are
 //! slow to compute doubles its interval until the cost is acceptable. Because intervals only double, its checkpoints
 //! are a subset of a faster replica's checkpoints.
+//!
+//! The entry that begins a backup is a checkpoint too, so that another replica can confirm the backup.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -11,6 +13,7 @@ use std::time::Duration;
 use antfarm_env::Env;
 use antfarm_model::{Elapsed, LogIndex};
 use antfarm_scheduler::State;
+use tokio::sync::oneshot;
 
 use crate::feed::Feed;
 
@@ -20,6 +23,9 @@ const MIN_INTERVAL_MS: u64 = 10_000;
 const COST_FACTOR: u32 = 100;
 
 const MAX_DIGESTS: usize = 8;
+
+/// A backup's digest may be computed beside one other. Without a limit, replaying a log would start many at once.
+const MAX_RUNNING: u8 = 2;
 
 /// The recent digests of one replica. Cheap to clone.
 #[derive(Clone)]
@@ -34,10 +40,14 @@ struct History {
     digests: BTreeMap<LogIndex, [u8; 32]>,
     /// The cluster time of the last applied entry.
     elapsed: Elapsed,
-    computing: bool,
+    /// The number of digests that are being computed.
+    running: u8,
     cost: Duration,
     finished_at: Duration,
+    at_backup: Option<Reader>,
 }
+
+type Reader = Box<dyn FnOnce(&State) + Send>;
 
 impl Checkpoints {
     pub(crate) fn new(env: Env, feed: Feed) -> Self {
@@ -53,30 +63,52 @@ impl Checkpoints {
     /// Does nothing if called too soon after the last digest; a slower digest requires a longer pause.
     pub fn take_while_idle(&self) {
         let applied = *self.feed.applied().borrow();
-        self.take_if(|history| {
+        self.take_if(1, |history| {
             !history.digests.contains_key(&applied)
                 && self.env.monotonic() >= history.finished_at + history.cost * COST_FACTOR
         });
     }
 
-    /// Takes a checkpoint if the entry starts a new interval. Call after applying each entry, before applying the next.
+    /// Calls `read` with the state right after the next entry that begins a backup. A later call replaces this one.
+    #[doc(hidden)]
+    pub fn at_next_backup<T: Send + 'static>(
+        &self,
+        read: impl FnOnce(&State) -> T + Send + 'static,
+    ) -> oneshot::Receiver<T> {
+        let (sender, receiver) = oneshot::channel();
+        self.history().at_backup = Some(Box::new(|state| drop(sender.send(read(state)))));
+        receiver
+    }
+
+    /// Takes a checkpoint if the entry starts a new interval or a backup. Call after applying each entry, before applying
+    /// the next.
     pub(crate) fn on_applied(&self, elapsed: Elapsed) {
-        self.take_if(|history| {
+        if self.feed.read(|state| state.backups().pending.as_ref().is_some_and(|it| it.index == state.applied().index))
+        {
+            let reader = self.history().at_backup.take();
+            if let Some(reader) = reader {
+                self.feed.read(reader);
+            }
+            self.take_if(MAX_RUNNING, |_| true);
+        }
+        self.take_if(1, |history| {
             starts_interval(std::mem::replace(&mut history.elapsed, elapsed), elapsed, history.cost)
         });
     }
 
-    fn take_if(&self, is_due: impl FnOnce(&mut History) -> bool) {
+    fn take_if(&self, max_running: u8, is_due: impl FnOnce(&mut History) -> bool) {
         let mut history = self.history();
-        if !is_due(&mut history) || std::mem::replace(&mut history.computing, true) {
+        if !is_due(&mut history) || history.running >= max_running {
             return;
         }
+        history.running += 1;
         drop(history);
         let (began, state, this) = (self.env.monotonic(), self.feed.read(State::snapshot), self.clone());
         self.env.spawn(async move {
             let (index, digest) = this.env.blocking(move || (state.position().index, state.digest())).await;
             let (now, mut history) = (this.env.monotonic(), this.history());
-            (history.computing, history.cost, history.finished_at) = (false, now.saturating_sub(began), now);
+            history.running -= 1;
+            (history.cost, history.finished_at) = (now.saturating_sub(began), now);
             history.digests.insert(index, digest);
             if history.digests.len() > MAX_DIGESTS {
                 history.digests.pop_first();

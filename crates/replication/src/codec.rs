@@ -31,6 +31,8 @@ pub(crate) enum Kind {
     Diverged = 11,
     /// When this member replaced a voter, and which.
     Repaired = 12,
+    /// Whether the cluster started empty by accident.
+    Acceptance = 13,
     /// The first frame of a connection, sent by the connecting side.
     Hello = 16,
     /// The reply to `Hello`.

@@ -19,8 +19,8 @@ const PAUSE_FACTOR: u32 = 2;
 /// The additional pause after a snapshot that did not fit on the disk.
 const NO_ROOM_PAUSE: Duration = Duration::from_secs(2);
 
-/// Interval between checks of whether a requested snapshot has ended.
-const POLL_INTERVAL: Duration = Duration::from_millis(50);
+/// How often a request for a snapshot is repeated. openraft ignores it during another snapshot, and a pause may be due.
+const RETRY_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Tracks a replica's disk usage and accepts requests to compact its log. Cheap to clone.
 #[derive(Debug, Clone)]
@@ -110,7 +110,7 @@ impl Compaction {
             if self.try_request_snapshot() && raft.trigger().snapshot().await.is_err() {
                 return;
             }
-            tokio::time::sleep(POLL_INTERVAL).await;
+            tokio::time::sleep(RETRY_INTERVAL).await;
         }
     }
 

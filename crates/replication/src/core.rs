@@ -1,6 +1,5 @@
 //! Implements the operations of `Replica` on openraft, behind a trait object.
 
-use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -71,7 +70,7 @@ pub(crate) trait Core: Send + Sync {
     /// The effective configuration, as a hint.
     fn membership(&self) -> Arc<StoredMembership>;
     fn context(&self) -> &Context;
-    fn repaired(&self) -> Option<(WallTime, MemberId)>;
+    fn engine(&self) -> &dyn LogEngine;
     fn responds(&self) -> BoxFuture<'_, ()>;
     fn has_failed(&self) -> bool;
     fn failed(&self) -> BoxFuture<'_, Failure>;
@@ -216,8 +215,8 @@ impl Core for RaftCore {
         &self.context
     }
 
-    fn repaired(&self) -> Option<(WallTime, MemberId)> {
-        crate::repair::stored_repair(&*self.engine)
+    fn engine(&self) -> &dyn LogEngine {
+        &*self.engine
     }
 
     fn has_failed(&self) -> bool {
@@ -355,7 +354,7 @@ impl RaftCore {
         let worst_flaw = |id: &RaftId| health.flaws(id.member()).first().copied();
         candidates.retain(|(id, _)| !worst_flaw(id).is_some_and(Flaw::bars_leading));
         candidates.sort_by_cached_key(|(id, _)| {
-            (timing.is_following(*id), Reverse(worst_flaw(id).map(Reverse)), self.metrics.matched(*id))
+            (timing.is_following(*id), Flaw::fitness(worst_flaw(id)), self.metrics.matched(*id))
         });
         for (id, member) in candidates.iter().rev() {
             if self.responds(*id, member).await {

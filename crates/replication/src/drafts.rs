@@ -16,6 +16,7 @@ use futures_util::future::join_all;
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 
+use crate::bad_entry::Applying;
 use crate::feed::Feed;
 use crate::member::RaftMember;
 use crate::raft_id::RaftId;
@@ -95,20 +96,24 @@ impl Drafting {
             let Command::Upload { upload, parts, .. } = command else { continue };
             let complete = self.feed.read(|state| state.uploaded(*upload, *parts));
             if let Some(parts) = complete {
-                self.begin(*upload, parts);
+                self.begin(index, *upload, parts);
             }
         }
         self.checked_index.store(index.0, Ordering::Release);
     }
 
-    fn begin(&self, upload: u64, parts: Vec<Arc<[u8]>>) {
+    fn begin(&self, index: LogIndex, upload: u64, parts: Vec<Arc<[u8]>>) {
         let (ready_sender, ready) = watch::channel(());
         let draft = Arc::new(LazyDraft::new(Box::new(|| Mutex::new(Some(Draft::read(parts))))));
         let pending = PendingDraft { ready, draft };
         let (env, draft) = (self.env.clone(), Arc::clone(&pending.draft));
         self.started().insert(upload, pending);
         self.env.spawn(async move {
-            env.blocking(move || _ = LazyLock::force(&draft)).await;
+            let build = move || {
+                let _applying = Applying::begin(index); // a panic names the entry that completed the upload
+                LazyLock::force(&draft);
+            };
+            env.blocking(build).await;
             drop(ready_sender);
         });
     }

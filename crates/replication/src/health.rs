@@ -8,6 +8,7 @@
 //! Every member runs the same pure `evidence.rs` and `judge.rs`. Their verdict only starts an ordinary election, so
 //! Raft's safety does not depend on it.
 
+mod acceptance;
 mod evidence;
 mod flaw;
 mod judge;
@@ -16,15 +17,17 @@ mod report;
 #[cfg(test)]
 mod tests;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use antfarm_env::Env;
-use antfarm_model::MemberId;
+use antfarm_model::{LogIndex, MemberId};
 use tokio::sync::watch;
 
+pub(crate) use acceptance::ACCEPTANCE;
+pub use acceptance::Acceptance;
 pub use flaw::Flaw;
 pub(crate) use monitor::{DIVERGED, Monitor, stored_divergence};
 pub(crate) use report::Report;
@@ -33,8 +36,8 @@ pub use report::{Activity, Check, Replacement};
 /// Interval between two probes with a large message.
 pub const PROBE_INTERVAL: Duration = Duration::from_millis(500);
 
-/// The size of a probe's padding. It exceeds an Ethernet packet, so that a wrong MTU stops the probe.
-pub const PROBE_BYTES: usize = 1_600;
+/// How many response times of each peer are kept. They cover about five seconds.
+const RESPONSES_KEPT: usize = 32;
 
 /// A replica's checks, and what it has concluded from them and from the peers' reports.
 pub struct Health {
@@ -56,6 +59,8 @@ struct State {
     received: BTreeMap<MemberId, (Report, Duration)>,
     /// How long the last exchange of reports with each peer took.
     round_trips: BTreeMap<MemberId, Duration>,
+    /// How long the latest exchanges and probes with each peer took, the newest first.
+    responses: BTreeMap<MemberId, VecDeque<Duration>>,
     /// What is wrong with this member's data.
     findings: BTreeMap<Flaw, String>,
     assessment: Assessment,
@@ -128,6 +133,27 @@ impl Health {
         self.state().assessment.members.get(&member).map(|health| health.flaws.clone()).unwrap_or_default()
     }
 
+    /// Whether `from` is known not to reach `to` at its HTTP address.
+    pub fn misses_api(&self, from: MemberId, to: MemberId) -> bool {
+        let members = &self.state().assessment.members;
+        // The assessment can be older than the caller's knowledge of a new member.
+        members.contains_key(&to) && members.get(&from).is_some_and(|health| !health.reaches_api.contains(&to))
+    }
+
+    /// Whether another member has this digest at a log index. `None` while one that runs has yet to report its own.
+    pub fn is_confirmed(&self, index: LogIndex, digest: [u8; 32]) -> Option<bool> {
+        let state = self.state();
+        let running = state.received.iter().filter(|(id, _)| state.assessment.members.contains_key(id));
+        let mut digests = running.map(|(_, (report, _))| report.digests.get(&index.0));
+        let agrees = digests.clone().any(|theirs| theirs == digest.first_chunk());
+        (agrees || digests.all(|theirs| theirs.is_some())).then_some(agrees)
+    }
+
+    /// Whether the cluster started empty by accident, as far as this member knows.
+    pub fn acceptance(&self) -> Acceptance {
+        self.state().own.acceptance
+    }
+
     /// The flaw for which `successor` would hand leadership back to `leader`, if any.
     pub fn objection(&self, leader: MemberId, successor: MemberId) -> Option<Flaw> {
         judge::advantages(&self.flaws(successor), &self.flaws(leader)).next()
@@ -187,6 +213,15 @@ impl Health {
 
     pub(crate) fn record_round_trip(&self, peer: MemberId, took: Duration) {
         self.state().round_trips.insert(peer, took);
+    }
+
+    pub(crate) fn record_response(&self, peer: MemberId, took: Duration) {
+        let mut state = self.state();
+        if !state.received.get(&peer).is_some_and(|(report, _)| report.is_busy_leader()) {
+            let responses = state.responses.entry(peer).or_default();
+            responses.truncate(RESPONSES_KEPT - 1);
+            responses.push_front(took);
+        }
     }
 
     fn state(&self) -> MutexGuard<'_, State> {

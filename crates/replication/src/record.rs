@@ -59,6 +59,14 @@ pub(crate) fn decode_entry(index: u64, bytes: &Bytes) -> io::Result<RaftEntry> {
     Ok(RaftEntry { log_id: log_id(u64::from_le_bytes(term), index), payload })
 }
 
+/// Whether a later release may have written a record that [`decode_entry`] refuses. Its checksum was correct, so an
+/// unknown version, kind or membership format is no sign of damage.
+pub(crate) fn may_be_newer(payload: &[u8]) -> bool {
+    let is_newer =
+        |[kind, v0, v1, ..]: [u8; HEADER_BYTES]| u16::from_le_bytes([v0, v1]) > VERSION || kind >= MEMBERSHIP;
+    payload.first_chunk().copied().is_some_and(is_newer)
+}
+
 /// Reads the term from the payload of a log record. Returns `None` if the payload is shorter than an entry header.
 pub fn term_of_record(payload: &[u8]) -> Option<u64> {
     let header = payload.first_chunk::<HEADER_BYTES>()?;
@@ -285,6 +293,16 @@ mod tests {
     fn a_log_entry_with_an_unknown_kind_or_version_is_refused() {
         for bytes in [&[9, 1, 0, 3, 0, 0, 0, 0, 0, 0, 0][..], &[1, 2, 0, 3, 0, 0, 0, 0, 0, 0, 0], &[1, 1, 0]] {
             assert!(decode_entry(0, &Bytes::copy_from_slice(bytes)).is_err(), "{bytes:?}");
+        }
+    }
+
+    #[test]
+    fn only_a_record_of_an_unknown_format_may_be_newer() {
+        let record = |kind, version| [&[kind, version, 0][..], &[0; 8], b"?"].concat();
+        let cases = [(record(NORMAL, 2), true), (record(9, 1), true), (record(MEMBERSHIP, 1), true)];
+        for (bytes, is_newer) in cases.into_iter().chain([(record(BLANK, 1), false), (vec![NORMAL], false)]) {
+            assert_eq!(may_be_newer(&bytes), is_newer, "{bytes:?}");
+            assert!(decode_entry(0, &bytes.into()).is_err());
         }
     }
 }

@@ -221,6 +221,18 @@ impl Replica {
         self.scrubber.scrub_now().await
     }
 
+    /// Records that the cluster seems to have started empty by accident, unless an operator has accepted it.
+    #[doc(hidden)]
+    pub fn require_acceptance(&self) {
+        self.health().raise_acceptance(self.core.engine(), crate::health::Acceptance::Needed);
+    }
+
+    /// Records that an operator wants this cluster. Returns once that is on this member's disk.
+    #[doc(hidden)]
+    pub async fn accept(&self) -> Result<(), antfarm_storage::StorageError> {
+        self.health().accept(self.core.engine()).await
+    }
+
     /// The damage for which this process last rewrote its snapshot, and when, on the monotonic clock.
     #[doc(hidden)]
     pub fn rewritten_snapshot(&self) -> Option<(String, Duration)> {
@@ -230,7 +242,7 @@ impl Replica {
     /// When this member took a voter's place in a repair, and whose. After a lost disk, that is its own id.
     #[doc(hidden)]
     pub fn repaired(&self) -> Option<(WallTime, MemberId)> {
-        self.core.repaired()
+        crate::repair::stored_repair(self.core.engine())
     }
 
     /// How long pending log writes have waited without any of them becoming durable.

@@ -264,6 +264,13 @@ impl State {
         self.core.graphs.len()
     }
 
+    /// Whether the cluster has never had both a graph and a forager.
+    #[doc(hidden)]
+    pub fn is_unused(&self) -> bool {
+        let core = &self.core;
+        core.next_graph == GraphNo(1) || core.next_forager == ForagerNo::default()
+    }
+
     /// The open attempts of a graph.
     pub fn open_attempts(&self, graph: GraphNo) -> impl Iterator<Item = (&AttemptId, ForagerNo)> {
         let holders = self.index.open_attempts.holders(graph).filter_map(|forager| self.forager(forager));

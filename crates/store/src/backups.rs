@@ -57,6 +57,18 @@ pub struct BackupReceipt {
     pub pinned: Vec<u64>,
 }
 
+/// A whole receipt. [`BackupReceipt`] is released, and so cannot gain a field.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[doc(hidden)]
+pub struct Receipt {
+    /// What the backup contains.
+    #[serde(flatten)]
+    pub contents: BackupReceipt,
+    /// Whether a second queen had the same digest of the state.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub confirmed: bool,
+}
+
 impl BackupId {
     /// The key of the backup itself, relative to the store's URL.
     pub fn key(self) -> String {
@@ -68,7 +80,7 @@ impl BackupId {
     }
 }
 
-impl BackupReceipt {
+impl Receipt {
     pub(crate) fn decode(json: &[u8]) -> Option<Self> {
         serde_json::from_slice(json).ok()
     }
@@ -153,14 +165,26 @@ impl Store {
 
     /// Marks a backup as verified.
     pub async fn put_backup_receipt(&self, id: BackupId, receipt: &BackupReceipt) -> Result<(), StoreError> {
+        self.put_receipt(id, &Receipt { contents: receipt.clone(), confirmed: false }).await
+    }
+
+    /// Like [`Self::put_backup_receipt`], with all fields.
+    #[doc(hidden)]
+    pub async fn put_receipt(&self, id: BackupId, receipt: &Receipt) -> Result<(), StoreError> {
         let json = serde_json::to_vec(receipt).map_err(|error| self.error("write to", BackendError::new(error)))?;
         self.put_at_most(&id.key_with(RECEIPT), json.into(), MAX_RECEIPT_BYTES).await
     }
 
     /// A backup's receipt, if it has a readable one.
     pub async fn backup_receipt(&self, id: BackupId) -> Result<Option<BackupReceipt>, StoreError> {
+        Ok(self.receipt(id).await?.map(|receipt| receipt.contents))
+    }
+
+    /// Like [`Self::backup_receipt`], with all fields.
+    #[doc(hidden)]
+    pub async fn receipt(&self, id: BackupId) -> Result<Option<Receipt>, StoreError> {
         let object = self.get(&id.key_with(RECEIPT), None, MAX_RECEIPT_BYTES).await?;
-        Ok(object.and_then(|json| BackupReceipt::decode(&json)))
+        Ok(object.and_then(|json| Receipt::decode(&json)))
     }
 
     /// Deletes a backup and its receipt.

@@ -2,7 +2,7 @@
 
 use antfarm_fuzzing::Target;
 
-use crate::BackupReceipt;
+use crate::Receipt;
 use crate::backend::s3::credentials;
 use crate::listing::{BLOCK_BYTES, Contents};
 
@@ -48,9 +48,9 @@ fn fuzzed_credentials_files_yield_only_keys_that_fit_in_a_header() {
 fn fuzzed_backup_receipts_are_refused_or_round_trip() {
     let sample = r#"{"cluster":"ants","wall_ms":7,"graphs":3,"open_graphs":2,"pinned":[1,3]}"#;
     Target::new(env!("CARGO_MANIFEST_DIR"), "backup_receipts").sample(sample).takes(16).run(
-        BackupReceipt::decode,
+        Receipt::decode,
         |_, receipt| {
-            assert_eq!(BackupReceipt::decode(&serde_json::to_vec(&receipt).expect("JSON")), Some(receipt));
+            assert_eq!(Receipt::decode(&serde_json::to_vec(&receipt).expect("JSON")), Some(receipt));
         },
     );
 }

@@ -29,7 +29,7 @@ pub use archive::{Archive, ArchiveError, ArchivedGraph, ArchivedLog, Batch, Curs
 pub use backend::{
     Backend, BackendError, Children, InjectedBackend, MemoryBackend, MemoryObjects, is_credential_variable,
 };
-pub use backups::{BackupId, BackupReceipt, ListedBackup};
+pub use backups::{BackupId, BackupReceipt, ListedBackup, Receipt};
 pub use cache::{Cache, Space};
 pub use config::{ConfigError, StoreConfig};
 pub use download::{DownloadError, Source};

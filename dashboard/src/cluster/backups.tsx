@@ -32,6 +32,7 @@ function Details({ list }: { list: Schemas["BackupList"] }): JSX.Element {
           Automatic: list.every_ms == null ? "off" : `every ${duration(list.every_ms)}`,
           Kept: `${count(own.length)}, at most ${count(list.keep)}`,
           Newest: newest?.taken_at && time(newest.taken_at),
+          "Confirmed by a second queen": newest && (newest.confirmed ? "yes" : "no"),
           Size: newest && bytes(newest.bytes),
           URL: newest && <code>{newest.url}</code>,
         }}

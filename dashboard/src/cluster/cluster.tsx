@@ -15,6 +15,7 @@ import { link } from "../router";
 import { Backups } from "./backups";
 import { Charts, recentRate } from "./charts";
 import { Drills } from "./drills";
+import { Health } from "./health";
 import { Leaders } from "./leaders";
 import { RestoreNotice } from "./restore";
 import { Store } from "./store";
@@ -75,6 +76,7 @@ export function Cluster(): JSX.Element {
         </section>
       </div>
       {history.data && <Charts samples={history.data.samples} nowMs={cluster.wall_ms - (cluster.wall_ms % 1_000)} />}
+      <Health />
       <Drills />
       <Store />
       <Backups />

@@ -31,6 +31,11 @@ def test_tasks_get_the_interpreter_of_the_caller(client, name):
     assert client.log(name, "a").strip() == sys.prefix
 
 
+def test_the_health_lists_every_queen(client):
+    queens = [member["id"] for member in client.overview()["members"]]
+    wait_until(lambda: [member["id"] for member in client.health()["members"]] == queens)
+
+
 def test_an_error_in_the_block_stops_the_cluster_and_its_tasks():
     with pytest.raises(KeyError), dev(queens=1, foragers=1) as cluster:
         cluster.client.submit({"id": "g", "nodes": {"a": {"run": "echo $$; exec sleep 600"}}})

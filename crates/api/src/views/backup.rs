@@ -4,7 +4,36 @@ use serde::{Deserialize, Serialize};
 
 /// The settings for automatic backups, and the verified backups of all clusters in their store.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = BackupList))]
+pub struct StoredBackups {
+    /// Where backups are kept; null if the leader has no store for them.
+    pub url: Option<String>,
+    /// The leader's `backup.every`; null if it takes no backups.
+    pub every_ms: Option<u64>,
+    /// The leader's `backup.keep`.
+    pub keep: u32,
+    /// This cluster's unique id.
+    pub cluster_uid: Option<String>,
+    /// Why the leader's latest try to take or delete a backup failed; null if it succeeded.
+    pub error: Option<String>,
+    /// The backups, by cluster and newest first.
+    pub backups: Vec<StoredBackup>,
+}
+
+/// A backup that was read back and loaded.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema))]
+pub struct StoredBackup {
+    /// Where it is and what it contains.
+    #[serde(flatten)]
+    pub backup: BackupView,
+    /// Whether a second queen had the same digest of the state.
+    #[serde(default)]
+    pub confirmed: bool,
+}
+
+/// [`StoredBackups`] without the confirmations.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BackupList {
     /// Where backups are kept; null if the leader has no store for them.
     pub url: Option<String>,

@@ -58,6 +58,8 @@ pub struct ClusterHealth {
     pub members: Vec<MemberHealth>,
     /// Why the current leader was elected, if that is known.
     pub leader_change: Option<String>,
+    /// Whether the cluster refuses work, because it seems to have started empty by accident.
+    pub needs_acceptance: bool,
 }
 
 /// What one member can do.

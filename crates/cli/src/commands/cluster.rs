@@ -20,6 +20,7 @@ use antfarm_client::Client;
 use antfarm_client::api::AlarmName;
 use antfarm_client::views::{Alarm, ClusterDetails, ClusterHealth, ClusterStatus, ClusterView, Redundancy};
 use antfarm_model::Span;
+use antfarm_replication::health::Flaw;
 use clap::{Args, Subcommand};
 use serde_json::json;
 
@@ -67,6 +68,12 @@ enum Command {
     /// be intact. A damaged snapshot is rewritten from memory.
     #[command(after_long_help = include_str!("../help/cluster-scrub.txt"))]
     Scrub,
+    /// Keep a cluster that seems to have started empty by accident
+    ///
+    /// A new cluster takes no work once a forager of an earlier cluster with the same name has refused it. Accept it only
+    /// if you do not want the earlier data back: the two cannot be merged.
+    #[command(after_long_help = include_str!("../help/cluster-accept.txt"))]
+    Accept,
     Backup(backup::Backup),
     Backups(backups::Backups),
     #[command(flatten)]
@@ -133,6 +140,7 @@ impl Cluster {
             Command::Promote(promote) => promote.run(&client, console).await,
             Command::Spare(spare) => spare.run(&client, console).await,
             Command::Remove(remove) => remove.run(&client, console).await,
+            Command::Accept => health::accept(&client, console).await,
             Command::Scrub => health::scrub(&client, global, console).await,
             Command::Upgrade => {
                 let upgraded = client.upgrade().await?;
@@ -180,7 +188,11 @@ impl Status {
         })?;
         if status.cluster.leader.is_none() {
             let repair = status.alarms.iter().find(|alarm| alarm.name() == AlarmName::RepairPending);
-            console.info(if let Some(alarm) = repair {
+            let mut flaws = health.iter().flat_map(|health| &health.members).flat_map(|member| &member.flaws);
+            console.info(if flaws.any(|flaw| flaw == Flaw::LostFiles.as_str()) {
+                "there is no leader, and a queen that has lost its files does not vote. If no majority has its files, \
+                 restart nothing: save the state with `antfarm cluster backup --stale FILE`, and restore that"
+            } else if let Some(alarm) = repair {
                 &alarm.message
             } else if status.cluster.members.is_empty() {
                 "there is no leader, because this queen has not joined a cluster: a new cluster bootstraps once all its \

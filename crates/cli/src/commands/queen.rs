@@ -171,6 +171,7 @@ fn explain_panics() {
         report(panic);
         if let Some(bad) = BadEntry::of_panic(panic) {
             tracing::error!("{}", bad.advice());
+            std::process::abort(); // a build that unwinds would keep serving a half-changed state
         }
     }));
 }

@@ -31,9 +31,6 @@ const JOINED_WRITE_BYTES: usize = 16 << 10;
 /// The read size. It is small because each read first zeroes this many bytes, however few arrive.
 const READ_BUFFER_BYTES: usize = 16 << 10;
 
-/// More than fits into an Ethernet packet.
-const PADDING_BYTES: usize = 1_600;
-
 /// Why a connection could not be opened.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum ConnectError {
@@ -77,7 +74,7 @@ pub(super) async fn connect(address: &QueenAddress, context: &Context) -> Result
 
 /// Like [`connect`], but fails on a path that loses large packets, where the session would only stall again.
 pub(super) async fn connect_padded(address: &QueenAddress, context: &Context) -> Result<Connection, ConnectError> {
-    let padding = HeaderValue::from_bytes(&[b'x'; PADDING_BYTES]).ok();
+    let padding = HeaderValue::from_bytes(&[b'x'; antfarm_env::PROBE_BYTES]).ok();
     open(address, context, padding.filter(|_| !context.dialer.uses_proxy())).await
 }
 

@@ -5,7 +5,9 @@ use std::time::Duration;
 use antfarm_api::AlarmName;
 use antfarm_api::views::Alarm;
 use antfarm_model::{MemberId, WallTime};
+use antfarm_replication::health::Acceptance;
 use antfarm_replication::{ReplicaStatus, Waiting};
+use antfarm_scheduler::State;
 
 use super::monitor::tick_while;
 use super::rules::{Observations, critical, warning};
@@ -13,6 +15,11 @@ use crate::shared::Shared;
 
 /// How long an empty queen may wait for its admission. A new learner waits for a moment too.
 const WAITING_LIMIT: Duration = Duration::from_secs(2);
+
+pub(crate) const NEEDS_ACCEPTANCE: &str = "this cluster seems to have started without its data, because foragers of an \
+    earlier cluster with the same name refused it. It takes no more work. Note any graphs in `antfarm graph list`, stop \
+    the queens, and mount their volumes or run `antfarm cluster restore`; \
+    to keep the new cluster, run `antfarm cluster accept`";
 
 /// How long a forager's refusal counts. It exceeds the longest pause between two of its connections.
 const REFUSAL_LIFETIME: Duration = Duration::from_secs(10);
@@ -30,6 +37,7 @@ pub(super) struct LostData {
     /// On the leader: the learners that are to become voters, each with the member that it replaces.
     unfinished: Vec<(MemberId, MemberId)>,
     is_refused: bool,
+    needs_acceptance: bool,
     /// When this queen recently took a voter's place, and whose.
     pub(super) repaired: Option<(WallTime, MemberId)>,
     pub(super) two_voters_for: Duration,
@@ -45,6 +53,13 @@ impl LostData {
         self.unfinished = unfinished.collect();
         let refused_at = shared.alarms.alarm_state().refused_at;
         self.is_refused = refused_at.is_some_and(|at| shared.env.monotonic() < at + REFUSAL_LIFETIME);
+        // A stray forager must not take a cluster that is in use out of service. Only a leader that schedules is sure to
+        // see that use in its state: any other queen may be new, or still be replaying its log.
+        let is_refused = self.is_refused || shared.alarms.is_refused();
+        if is_refused && shared.published_liveness().is_some() && shared.replica.read(State::is_unused) {
+            shared.replica.require_acceptance();
+        }
+        self.needs_acceptance = shared.replica.health().acceptance() == Acceptance::Needed;
         let votes = status.members.get(&status.member).is_some_and(|own| own.voter);
         let is_recent = |at: WallTime| Duration::from_millis(at.0.abs_diff(shared.env.wall_ms())) < REMINDER_LIFETIME;
         self.repaired = shared.replica.repaired().filter(|(at, _)| votes && is_recent(*at));
@@ -65,6 +80,12 @@ pub(super) fn repair_pending(Observations { member, lost_data, .. }: &Observatio
 }
 
 pub(super) fn refused_by_foragers(Observations { member, lost_data, .. }: &Observations) -> Vec<Alarm> {
+    if lost_data.needs_acceptance {
+        return vec![Alarm {
+            critical: true,
+            ..warning(AlarmName::RefusedByForagers, None, NEEDS_ACCEPTANCE.to_owned())
+        }];
+    }
     let alarm = || {
         let message = format!(
             "foragers refuse queen {member}, because it belongs to another cluster with the same name; if it lost its \

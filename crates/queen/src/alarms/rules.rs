@@ -10,7 +10,9 @@ use antfarm_tls::Validity;
 
 use super::archive::{ArchiveObservations, archive_stalled};
 use super::backup::backup_overdue;
-use super::health::{HealthObservations, dns_failing, flaws, foragers_relayed, leader_replaced, snapshot_rewritten};
+use super::health::{
+    HealthObservations, dns_failing, flaws, foragers_missing, foragers_relayed, leader_replaced, snapshot_rewritten,
+};
 use super::lost_data::{LostData, queen_repaired, refused_by_foragers, repair_pending, two_voters};
 use super::peers::Peer;
 use super::store::{StoreObservations, store_mismatch, store_unreachable};
@@ -76,6 +78,7 @@ pub(super) fn evaluate(observed: &Observations) -> Vec<Alarm> {
         work_unassigned,
         decision_needed,
         leader_replaced,
+        foragers_missing,
         foragers_relayed,
         snapshot_rewritten,
         dns_failing,
@@ -121,7 +124,9 @@ fn commit_stalled(observed: &Observations) -> Option<Alarm> {
 fn peer_unreachable(observed: &Observations) -> Vec<Alarm> {
     let raft_limit = UNREACHABLE_AFTER.max(2 * observed.expected_delay);
     let alarm = |(id, peer): (&MemberId, &Peer)| {
-        let raft = observed.raft_silent_for.get(id).is_some_and(|silent| *silent >= raft_limit);
+        // A queen without files refuses entries on purpose, and has an alarm of its own.
+        let raft = observed.raft_silent_for.get(id).is_some_and(|silent| *silent >= raft_limit)
+            && !observed.health.has_lost_files(*id);
         let address = match (peer.silent_for >= UNREACHABLE_AFTER, raft) {
             (true, true) => "HTTP and Raft addresses",
             (true, false) => "HTTP address",

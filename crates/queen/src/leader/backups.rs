@@ -1,7 +1,7 @@
 //! Takes, verifies and prunes automatic backups, in a task beside the leader's loop.
 //!
 //! ```text
-//! BeginBackup ─▶ write ─▶ read back, load ─▶ KeepBackup ─▶ receipt ─▶ ForgetBackups ─▶ delete
+//! BeginBackup ─▶ compare digests ─▶ write ─▶ read back, load ─▶ KeepBackup ─▶ receipt ─▶ ForgetBackups ─▶ delete
 //! ```
 //!
 //! The steps after `KeepBackup` follow from the state, so the next leader completes them. A deletion needs a committed
@@ -11,12 +11,12 @@ use std::io::Cursor;
 use std::sync::Arc;
 use std::time::Duration;
 
-use antfarm_model::{GraphNo, Namespace, Span, StoreMarker, WallTime};
+use antfarm_model::{GraphNo, LogIndex, Namespace, Span, StoreMarker, WallTime};
 use antfarm_replication::backup::{self, BackupError};
 use antfarm_scheduler::{BackupRecord, FilesCommand, InstanceState, Refusal, Rule, State};
-use antfarm_store::{BackupId, BackupReceipt, Store, StoreError};
+use antfarm_store::{BackupId, BackupReceipt, ListedBackup, Receipt, Store, StoreError};
 use tokio::sync::oneshot;
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, timeout};
 
 use super::clock::Clock;
 use super::context::Context;
@@ -38,6 +38,9 @@ const MAX_RETRY: Duration = Duration::from_mins(1);
 
 /// How long a new cluster's first backup waits for the marker of the `[store]`.
 const MARKER_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// How long a backup waits for another queen's digest, in addition to the time that the leader took to pack it.
+const CONFIRM_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// A handle to the task. Dropping it stops the task.
 pub(super) struct Backups {
@@ -100,7 +103,7 @@ async fn run(Context { shared, clock, .. }: Context, store: Store, reports: &Sha
     loop {
         let had_foragers = shared.replica.read(has_foragers);
         // Also delete after a failure: the store may be full of failed backups.
-        let error = task.bring_up_to_date(every).await.and(task.delete_obsolete().await).err();
+        let error = task.bring_up_to_date(every).await.and(task.prune().await).err();
         reports.lock().backup_error = error.as_ref().map(ToString::to_string);
         if let Some(error) = error {
             tracing::warn!(%error, "cannot take or delete a backup; retrying");
@@ -128,27 +131,38 @@ async fn until<T>(shared: &Shared, find: impl Fn(&State) -> Option<T>) -> T {
 impl Task {
     /// Takes a backup if one is due, or if the store has lost the newest.
     async fn bring_up_to_date(&self, every: Span) -> Result<(), Failure> {
-        if !self.publish_newest().await? || self.shared.replica.read(|state| is_due(state, every, self.now())) {
-            self.take().await?;
-            self.publish_newest().await?;
+        if !self.publish_newest(None).await? || self.shared.replica.read(|state| is_due(state, every, self.now())) {
+            let confirmed = self.take().await?;
+            self.publish_newest(confirmed).await?;
             return Ok(());
         }
         self.prepare_store().await
     }
 
-    async fn take(&self) -> Result<(), Failure> {
+    /// Returns the backup's index if a second queen has confirmed its digest.
+    async fn take(&self) -> Result<Option<LogIndex>, Failure> {
         let (shared, taken_at) = (&self.shared, self.now());
-        self.propose(FilesCommand::BeginBackup { taken_at }).await?;
-        let begun = shared.replica.read(|state| {
+        let begun = shared.replica.checkpoints().at_next_backup(move |state| {
             let pending = state.backups().pending.as_ref()?;
             (pending.taken_at == taken_at && pins_all_files(pending, state)).then(|| (pending.index, state.snapshot()))
         });
-        let (index, snapshot) = begun.ok_or(Failure::Overtaken)?;
+        self.propose(FilesCommand::BeginBackup { taken_at }).await?;
+        let (index, snapshot) = begun.await.ok().flatten().ok_or(Failure::Overtaken)?;
         self.prepare_store().await?;
 
         let (id, cluster) = (BackupId { namespace: self.namespace, index }, shared.config.cluster_id.clone());
-        let pack = move || (backup::compress(cluster, taken_at, &snapshot), snapshot.digest());
+        let (began, pack) =
+            (Instant::now(), move || (backup::compress(cluster, taken_at, &snapshot), snapshot.digest()));
         let (packed, digest) = shared.env.blocking(pack).await;
+        let compare = async {
+            loop {
+                match shared.replica.health().is_confirmed(index, digest) {
+                    Some(is_confirmed) => return is_confirmed,
+                    None => sleep(POLL).await,
+                }
+            }
+        };
+        let is_confirmed = timeout(CONFIRM_TIMEOUT + began.elapsed(), compare).await == Ok(true);
         let bytes = packed.len();
         self.store.put_backup(id, packed.into()).await?;
 
@@ -158,50 +172,76 @@ impl Task {
             return Err(Failure::ReadBack);
         }
         self.propose(FilesCommand::KeepBackup { index }).await?;
-        tracing::info!(url = self.store.backup_url(id), bytes, "backup taken and verified");
-        Ok(())
+        tracing::info!(url = self.store.backup_url(id), bytes, is_confirmed, "backup taken and verified");
+        Ok(is_confirmed.then_some(index))
     }
 
-    /// Gives the newest kept backup its receipt, and only then forgets those beyond `backup.keep`. Returns `false` if the
-    /// store has lost that backup.
-    async fn publish_newest(&self) -> Result<bool, Failure> {
-        let kept = self.shared.replica.read(|state| state.backups().kept.clone());
-        let Some(newest) = kept.last() else { return Ok(true) };
+    /// Gives the newest kept backup its receipt. Returns `false` if the store has lost that backup. If another leader took
+    /// it and wrote no receipt, it counts as unconfirmed.
+    async fn publish_newest(&self, confirmed: Option<LogIndex>) -> Result<bool, Failure> {
+        let Some(newest) = self.shared.replica.read(|state| state.backups().kept.last().cloned()) else {
+            return Ok(true);
+        };
         let listed = self.store.backups(self.namespace).await?;
         let Some(listed) = listed.iter().find(|it| it.id.index == newest.index && it.bytes.is_some()) else {
             return Ok(false);
         };
-        if !listed.has_receipt || self.predates_foragers(listed.id).await {
-            let receipt = BackupReceipt {
-                cluster: self.shared.config.cluster_id.clone(),
-                wall_ms: newest.taken_at.0,
-                graphs: newest.graphs,
-                open_graphs: newest.open_graphs,
-                foragers: Some(self.shared.replica.read(|state| state.foragers().count() as u64)),
-                pinned: newest.pinned.iter().map(|graph| graph.0).collect(),
-            };
-            self.store.put_backup_receipt(listed.id, &receipt).await?;
-        }
-        if let excess @ 1.. = kept.len().saturating_sub(self.shared.options.backups_kept().max(1) as usize) {
-            self.propose(FilesCommand::ForgetBackups { before: kept[excess].index }).await?;
-        }
+        let confirmed = if listed.has_receipt {
+            let Some(outdated) = self.receipt_without_foragers(listed.id).await else { return Ok(true) };
+            outdated.confirmed
+        } else {
+            confirmed == Some(newest.index)
+        };
+        let contents = BackupReceipt {
+            cluster: self.shared.config.cluster_id.clone(),
+            wall_ms: newest.taken_at.0,
+            graphs: newest.graphs,
+            open_graphs: newest.open_graphs,
+            foragers: Some(self.shared.replica.read(|state| state.foragers().count() as u64)),
+            pinned: newest.pinned.iter().map(|graph| graph.0).collect(),
+        };
+        self.store.put_receipt(listed.id, &Receipt { contents, confirmed }).await?;
         Ok(true)
     }
 
-    /// Whether a receipt was written before the first forager joined, which makes a new cluster look as if it had started
+    /// A receipt that was written before the first forager joined, which makes a new cluster look as if it had started
     /// empty by accident. An unreadable receipt does not, and must not prevent the next backup.
-    async fn predates_foragers(&self, id: BackupId) -> bool {
-        self.shared.replica.read(has_foragers)
-            && matches!(self.store.backup_receipt(id).await, Ok(Some(BackupReceipt { foragers: Some(0), .. })))
+    async fn receipt_without_foragers(&self, id: BackupId) -> Option<Receipt> {
+        self.shared.replica.read(has_foragers).then_some(())?;
+        self.store.receipt(id).await.ok()?.filter(|receipt| receipt.contents.foragers == Some(0))
     }
 
-    async fn delete_obsolete(&self) -> Result<(), Failure> {
-        let backups = self.shared.replica.read(|state| state.backups().clone());
-        let listed = self.store.backups(self.namespace).await?;
+    async fn last_confirmed(&self, listed: &[ListedBackup]) -> Result<Option<BackupId>, Failure> {
+        for backup in listed.iter().rev().filter(|it| it.has_receipt && it.bytes.is_some()) {
+            if self.store.receipt(backup.id).await?.is_some_and(|receipt| receipt.confirmed) {
+                return Ok(Some(backup.id));
+            }
+        }
+        Ok(None)
+    }
+
+    /// Forgets the backups beyond `backup.keep` once the newest has its receipt, and deletes the forgotten and failed ones.
+    async fn prune(&self) -> Result<(), Failure> {
+        let read = || self.shared.replica.read(|state| state.backups().clone());
+        let (mut backups, listed) = (read(), self.store.backups(self.namespace).await?);
         // If the queens have different stores by mistake, a forgotten backup can be the last good one in this store.
         let last_good = listed.iter().rfind(|it| it.has_receipt && it.bytes.is_some()).map(|it| it.id);
+        let excess = backups.kept.len().saturating_sub(self.shared.options.backups_kept().max(1) as usize);
+        if excess == 0 && !listed.iter().any(|it| backups.is_obsolete(it.id.index)) {
+            return Ok(());
+        }
+        let last_confirmed = self.last_confirmed(&listed).await?;
+        if excess > 0 && last_good.map(|id| id.index) == backups.kept.last().map(|newest| newest.index) {
+            // Only the oldest backups can be forgotten. A single queen gets no confirmation, and would keep all forever.
+            let held = last_confirmed.filter(|_| self.shared.replica.members().borrow().len() > 1);
+            let before = held.map_or(backups.kept[excess].index, |held| held.index.min(backups.kept[excess].index));
+            if before > backups.kept[0].index {
+                self.propose(FilesCommand::ForgetBackups { before }).await?;
+                backups = read();
+            }
+        }
         for id in listed.into_iter().map(|it| it.id) {
-            if backups.is_obsolete(id.index) && Some(id) != last_good {
+            if backups.is_obsolete(id.index) && ![last_good, last_confirmed].contains(&Some(id)) {
                 self.store.delete_backup(id).await?;
             }
         }
@@ -237,7 +277,7 @@ fn has_foragers(state: &State) -> bool {
     state.foragers().next().is_some()
 }
 
-/// Whether a backup pins every open graph that has stored files. The state can be a few entries past its beginning.
+/// Whether a backup pins every open graph that has stored files. A later command of its entry can reopen one.
 fn pins_all_files(backup: &BackupRecord, state: &State) -> bool {
     let mut open = state.graphs_from(GraphNo(0)).filter(|it| it.finished_at.is_none() && it.shape().has_outputs());
     open.all(|graph| backup.pins(graph.no) || graph.counts().of(InstanceState::Succeeded) == 0)

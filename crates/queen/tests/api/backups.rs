@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use antfarm_api::AlarmName;
 use antfarm_model::{FeatureLevel, GraphNo, LogIndex, Name, Namespace, ObjectKey};
+use antfarm_protocol::Accept;
 use antfarm_replication::backup;
 use antfarm_store::{Backend, BackendError, BackupId, BackupReceipt, Children, MemoryBackend};
 use bytes::Bytes;
@@ -59,12 +60,26 @@ async fn backups_continue_after_a_failover_and_only_the_newest_are_kept() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_cluster_that_shrank_to_one_queen_keeps_its_last_confirmed_backup_and_prunes_the_later_ones() {
+    let backend = MemoryBackend::default();
+    let cluster = start(1, &backend, "2").await;
+    let (first, store) = (next_backup(&cluster, &backend).await, store(&cluster, &backend));
+    let mut receipt = store.receipt(first).await.expect("it is available").expect("it is verified");
+    assert!(!std::mem::replace(&mut receipt.confirmed, true), "a single queen has no witness");
+    store.put_receipt(first, &receipt).await.expect("it is available");
+    sleep(5 * EVERY).await;
+    let kept = [first, next_backup(&cluster, &backend).await, next_backup(&cluster, &backend).await];
+    wait_for(async || (verified(&cluster, &backend).await == kept).then_some(())).await;
+}
+
+#[tokio::test(start_paused = true)]
 async fn files_of_a_graph_that_is_open_in_a_kept_backup_survive_its_retry_its_removal_and_a_failover() {
     let backend = MemoryBackend::default();
     let mut cluster = start(3, &backend, "5").await;
     let mut producer = Producer::connect(&cluster, &backend).await;
     submit(&cluster, "{id: g, nodes: {a: {tool: echo, outputs: out}, b: {tool: echo, outputs: out}}}").await;
     let attempts = producer.assignments(2).await;
+    producer.forager.send(Accept { attempts: attempts.clone() }).await; // or the second is sent again meanwhile
     producer.succeed(&cluster, attempts[0], one_file).await;
     let backup = next_backup(&cluster, &backend).await;
     producer.succeed(&cluster, attempts[1], one_file).await;

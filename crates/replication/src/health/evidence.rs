@@ -1,6 +1,6 @@
 //! Derives each member's flaws from the reports of all. Pure: no I/O and no clock.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
 use antfarm_model::MemberId;
@@ -16,6 +16,10 @@ const STEP_UNITS: u32 = 4;
 
 /// A round trip of more time units than this is a flaw.
 const SLOW_UNITS: u32 = 2;
+
+/// The numbers of late responses at which a link counts as unsteady, and up to which it counts as steady.
+const MANY_LATE: usize = 5;
+const FEW_LATE: usize = 1;
 
 /// A probe may take one time unit and this many round trips, which covers a handshake and repeated packet loss.
 const PROBE_ROUND_TRIPS: u32 = 10;
@@ -45,6 +49,7 @@ impl Evidence {
         let (probe_limit, step_limit) = (self.probe_limit(member), self.unit * STEP_UNITS);
         let peers = self.voters().filter(|peer| *peer != member);
         let reached = peers.filter(|peer| own.failing_for(Check::LargeMessage(*peer)) < probe_limit).count();
+        let is_slow = own.round_trip > self.unit * SLOW_UNITS || self.is_unsteady(member);
         let found = [
             (Flaw::Diverged, self.divergence(member).is_some()),
             (Flaw::Disk, own.failing_for(Check::Disk) >= step_limit),
@@ -52,7 +57,7 @@ impl Evidence {
             (Flaw::Apply, own.failing_for(Check::Apply) >= step_limit),
             (Flaw::LeaderTask, own.failing_for(Check::LeaderTask) >= step_limit),
             (Flaw::Api, self.is_unreached(member, Check::Api(member))),
-            (Flaw::SlowLink, own.round_trip > self.unit * SLOW_UNITS && !own.activity.is_busy),
+            (Flaw::SlowLink, is_slow && !own.is_busy_leader()),
             (Flaw::RaftPort, self.is_unreached(member, Check::LargeMessage(member))),
             (Flaw::Foragers, self.report(member).is_some() && self.lacks_foragers(member, own.activity)),
             (Flaw::Store, own.failing.contains_key(&Check::Store)),
@@ -121,6 +126,16 @@ impl Evidence {
         reaching + 1 < self.quorum() && reaching < self.witnesses(member).count()
     }
 
+    /// Whether the other voters often wait for the member, but not for each other. Packet loss and a lack of CPU time
+    /// look like this: many responses are quick, so no single check fails for long.
+    fn is_unsteady(&self, member: MemberId) -> bool {
+        let accuses = |report: &Report| {
+            let late = |id: MemberId| report.late.get(&id).copied();
+            late(member) >= Some(MANY_LATE) && self.voters().filter_map(late).any(|count| count <= FEW_LATE)
+        };
+        self.witnesses(member).filter(|report| accuses(report)).count() >= self.quorum().max(2)
+    }
+
     /// Foragers that have given up on the direct link are clear evidence. Missing ones are weaker: on a busy link their
     /// heartbeats wait behind large results, and a forager that is connected to one member may not have tried another.
     fn lacks_foragers(&self, member: MemberId, own: Activity) -> bool {
@@ -128,4 +143,11 @@ impl Evidence {
         let is_confirmed = better >= self.witnesses(member).count().min(2) && !own.is_busy;
         better > 0 && (is_confirmed || own.relayed_foragers > own.foragers)
     }
+}
+
+/// Counts the responses that took much longer than the fastest. By default, that is just under the 200 ms that TCP waits
+/// before it resends a packet.
+pub(super) fn count_late(times: &VecDeque<Duration>, unit: Duration) -> usize {
+    let limit = times.iter().min().copied().unwrap_or_default() + unit * 3 / 5;
+    times.iter().filter(|took| **took > limit).count()
 }

@@ -21,7 +21,7 @@ pub enum Flaw {
     LeaderTask,
     /// No quorum reaches its HTTP address.
     Api,
-    /// A quorum responds very late, although little data is in flight.
+    /// Its round trips to a quorum are very long, or often much longer than usual.
     SlowLink,
     /// No quorum reaches its Raft address.
     RaftPort,
@@ -68,6 +68,11 @@ impl Flaw {
         }
     }
 
+    /// Ranks a member by its worst flaw. A fitter member has a higher number.
+    pub(crate) fn fitness(worst: Option<Self>) -> usize {
+        worst.map_or(Self::ALL.len(), |flaw| flaw as usize)
+    }
+
     /// Whether the member's copy of the data cannot be relied on.
     pub fn is_bad_data(self) -> bool {
         self.bars_leading() || self == Self::DamagedFiles
@@ -107,7 +112,7 @@ impl fmt::Display for Flaw {
             Self::Apply => "does not apply committed entries",
             Self::LeaderTask => "has a stuck leader task",
             Self::Api => "is not reached at its HTTP address",
-            Self::SlowLink => "gets very late responses from the other queens",
+            Self::SlowLink => "is slow to exchange messages with the other queens",
             Self::RaftPort => "is not reached at its Raft address",
             Self::Foragers => "is not reached by most foragers",
             Self::DamagedFiles => "has damaged files",

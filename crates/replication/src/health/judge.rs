@@ -100,6 +100,8 @@ impl Judge {
         let by_drill = evidence.report(leader).is_some_and(|report| report.activity.has_drill_fault);
         self.pending =
             verdict.as_ref().map(|it| Replacement { term, former: leader, flaw: it.flaw, by_drill, age: TICK });
+        // Such a leader has stopped leading already, and may never hear of its successor.
+        self.replacements.extend(self.pending.filter(|it| it.flaw.bars_leading()).map(|it| (it.term, it)));
         verdict
     }
 

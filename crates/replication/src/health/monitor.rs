@@ -1,6 +1,5 @@
 //! The task that keeps this member's report current, and carries out the judge's verdicts.
 
-use std::cmp::Reverse;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
@@ -9,7 +8,7 @@ use antfarm_model::{LogIndex, MemberId};
 use antfarm_storage::{Fact, LogEngine};
 use tokio::time::sleep;
 
-use super::evidence::{Evidence, FRESH_UNITS};
+use super::evidence::{Evidence, FRESH_UNITS, count_late};
 use super::judge::{Judge, TICK, Verdict};
 use super::{Assessment, Check, Flaw};
 use crate::checkpoints::Checkpoints;
@@ -56,6 +55,7 @@ impl Monitor {
         let (judge, progress, reporting, repairable_for, handed_over) = Default::default();
         let monitor =
             Self { core, checkpoints, disk, repair_enabled, judge, progress, reporting, repairable_for, handed_over };
+        monitor.core.context.health.load_acceptance(&*monitor.core.engine);
         if let Some(index) = stored_divergence(&*monitor.core.engine) {
             monitor.fence(index);
         }
@@ -77,6 +77,9 @@ impl Monitor {
                 // A failed write stops the replica.
                 self.core.engine.save_fact(DIVERGED, codec::encode(Kind::Diverged, &index), Box::new(drop));
             }
+            for (report, _) in evidence.reports.values() {
+                self.core.context.health.raise_acceptance(&*self.core.engine, report.acceptance);
+            }
             let verdict = self.judge.tick(&evidence, status.leader.map(|leader| (status.term, leader)));
             self.publish(&status, &evidence);
             let overdue = verdict.as_ref().filter(|verdict| verdict.is_overdue).map(|_| status.term);
@@ -89,6 +92,10 @@ impl Monitor {
                 self.hand_over(&verdict, &status).await;
             }
         }
+    }
+
+    fn unit(&self) -> Duration {
+        self.core.context.timing.election_max.max(MIN_UNIT)
     }
 
     fn fence(&self, index: u64) {
@@ -111,6 +118,7 @@ impl Monitor {
         let (state, is_member) = (&mut *guard, |id: &MemberId| status.members.contains_key(id));
         state.received.retain(|id, _| is_member(id));
         state.round_trips.retain(|id, _| is_member(id));
+        state.responses.retain(|id, _| self.reporting.contains(id));
         let own = &mut state.own;
         own.failing.retain(|check, _| check.peer().as_ref().is_none_or(is_member));
         own.failing.values_mut().for_each(|failing_for| *failing_for += TICK);
@@ -123,6 +131,7 @@ impl Monitor {
         round_trips.sort_unstable();
         own.round_trip = round_trips.get(round_trips.len() / 2).copied().unwrap_or_default();
 
+        own.late = state.responses.iter().map(|(id, times)| (*id, count_late(times, self.unit()))).collect();
         own.data_flaws = state.findings.keys().copied().collect();
         own.allows_repairs = self.repair_enabled && self.core.feed.stores_repairs();
         env!("CARGO_PKG_VERSION").clone_into(&mut own.version);
@@ -135,7 +144,7 @@ impl Monitor {
 
     fn evidence(&mut self, status: &ReplicaStatus) -> Evidence {
         let context = &self.core.context;
-        let (unit, now) = (context.timing.election_max.max(MIN_UNIT), context.env.monotonic());
+        let (unit, now) = (self.unit(), context.env.monotonic());
         let mut state = context.health.state();
         let received = state.received.iter().map(|(id, (report, at))| (*id, (report.clone(), now.saturating_sub(*at))));
         let mut evidence = Evidence {
@@ -183,9 +192,9 @@ impl Monitor {
         let (core, configuration) = (&self.core, self.core.metrics.configuration());
         let ranked = successors.iter().map(|(id, flaws)| {
             let id = raft_id(configuration.membership(), *id);
-            (flaws.first().map(Reverse), Reverse(core.metrics.matched(id)), id)
+            (Flaw::fitness(flaws.first().copied()), core.metrics.matched(id), id)
         });
-        let Some((.., to)) = ranked.filter(|(.., id)| core.context.timing.is_alive(*id)).min() else { return };
+        let Some((.., to)) = ranked.filter(|(.., id)| core.context.timing.is_alive(*id)).max() else { return };
         self.handed_over = Some(status.term);
         tracing::warn!(%to, term = status.term, "handing over leadership, because this queen {flaw}");
         let _ = core.raft.trigger().transfer_leader(to.0).await; // `Replica::failed` reports a stopped Raft task

@@ -6,7 +6,7 @@ use std::time::Duration;
 use antfarm_model::MemberId;
 use serde::{Deserialize, Serialize};
 
-use super::Flaw;
+use super::{Acceptance, Flaw};
 
 /// Something that a member keeps trying.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -64,6 +64,8 @@ pub(crate) struct Report {
     pub(super) failing: BTreeMap<Check, Duration>,
     /// The time in which a quorum responds to a small message.
     pub(super) round_trip: Duration,
+    /// For each peer, how many of its latest responses took much longer than the fastest of them.
+    pub(super) late: BTreeMap<MemberId, usize>,
     pub(super) activity: Activity,
     pub(super) data_flaws: BTreeSet<Flaw>,
     pub(super) allows_repairs: bool,
@@ -74,11 +76,33 @@ pub(crate) struct Report {
     /// If the member leads: the term, and the cause of its election.
     pub(super) leads: Option<(u64, String)>,
     pub(super) replacement: Option<Replacement>,
+    pub(super) acceptance: Acceptance,
 }
 
 impl Report {
+    /// Whether the member's delays may come from work that any successor would take over.
+    pub(super) fn is_busy_leader(&self) -> bool {
+        self.activity.is_busy && self.leads.is_some()
+    }
+
     pub(super) fn failing_for(&self, check: Check) -> Duration {
         self.failing.get(&check).copied().unwrap_or_default()
+    }
+
+    /// A report in which no part is empty.
+    #[cfg(test)]
+    pub(crate) fn sample() -> Box<Self> {
+        let age = Duration::from_millis(1_500);
+        Box::new(Self {
+            failing: [(Check::Api(MemberId(2)), age), (Check::Store, age)].into(),
+            late: [(MemberId(3), 2)].into(),
+            data_flaws: [Flaw::DamagedFiles].into(),
+            version: "0.3.0".to_owned(),
+            digests: [(300, [7; 8])].into(),
+            leads: Some((7, "a transfer".to_owned())),
+            replacement: Some(Replacement { term: 6, former: MemberId(1), flaw: Flaw::Api, by_drill: false, age }),
+            ..Self::default()
+        })
     }
 }
 

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use antfarm_model::MemberId;
 
-use super::evidence::Evidence;
+use super::evidence::{Evidence, count_late};
 use super::judge::{Judge, TICK};
 use super::{Check, Flaw, Report};
 
@@ -66,6 +66,15 @@ fn a_flaw_of_the_leader_causes_one_election_and_one_of_a_follower_none() {
 }
 
 #[test]
+fn a_leader_without_files_reports_its_replacement_although_it_learns_of_no_successor() {
+    let (mut judge, mut evidence) = (Judge::default(), healthy(3));
+    inflict(&mut evidence, 1, Flaw::LostFiles);
+    judge.tick(&evidence, Some((1, MemberId(1))));
+    judge.tick(&evidence, None);
+    assert_eq!(judge.latest_replacement().map(|it| (it.term, it.flaw)), Some((1, Flaw::LostFiles)));
+}
+
+#[test]
 fn a_shared_fault_causes_no_election_although_the_leader_has_it_first_and_last() {
     for flaw in Flaw::ALL.into_iter().filter(|flaw| !flaw.bars_leading()) {
         let elected = elections(|evidence, ms, _| {
@@ -102,10 +111,27 @@ fn an_unfit_leader_stays_if_the_others_are_worse_or_unknown() {
 }
 
 #[test]
+fn a_member_is_slow_if_both_others_often_wait_for_it_and_not_for_each_other() {
+    let late = |ms: [u64; 4]| count_late(&ms.map(Duration::from_millis).into(), healthy(3).unit);
+    assert_eq!([late([1, 201, 1, 601]), late([250, 300, 260, 400])], [2, 0]);
+    let is_slow = |counts: [[usize; 2]; 2]| {
+        let mut evidence = healthy(3);
+        for (witness, [first, other]) in (2..).zip(counts) {
+            report(&mut evidence, witness).late = [(MemberId(1), first), (MemberId(5 - witness), other)].into();
+        }
+        evidence.flaws(MemberId(1)).contains(&Flaw::SlowLink)
+    };
+    assert!(is_slow([[9, 0], [5, 1]]));
+    assert!(!is_slow([[9, 0], [0, 0]]), "one link is bad");
+    assert!(!is_slow([[9, 4], [9, 3]]), "all links are bad");
+}
+
+#[test]
 fn delays_on_a_busy_link_are_no_flaw() {
     let mut evidence = healthy(3);
     let own = report(&mut evidence, 1);
     (own.round_trip, own.activity.is_busy, own.activity.foragers) = (Duration::from_secs(2), true, 0);
+    own.leads = Some((1, String::new()));
     for peer in [2, 3] {
         report(&mut evidence, peer).failing.insert(Check::Api(MemberId(1)), Duration::from_secs(8));
     }

@@ -10,7 +10,7 @@ use futures_util::future::BoxFuture;
 use openraft::EntryPayload;
 
 use super::{OfflineError, Store};
-use crate::health::DIVERGED;
+use crate::health::{ACCEPTANCE, DIVERGED};
 use crate::levels::INITIAL_LEVEL;
 use crate::log_store::durable;
 use crate::member::{Member, RaftMember};
@@ -67,8 +67,8 @@ impl Store {
                 durable(|done| target.engine.save_vote(vote, done)).await?;
             }
             let disks = mentioned.into_iter().map(Fact::PeerDisk);
-            for fact in disks.chain([INITIAL_LEVEL, DIVERGED, REPAIRED, Fact::Purged, Fact::Committed, Fact::Identity])
-            {
+            let own = [INITIAL_LEVEL, DIVERGED, REPAIRED, ACCEPTANCE, Fact::Purged, Fact::Committed, Fact::Identity];
+            for fact in disks.chain(own) {
                 if let Some(value) = self.engine.fact(fact) {
                     target.save_fact(fact, value).await?;
                 }

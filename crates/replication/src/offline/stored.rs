@@ -17,7 +17,7 @@ use crate::health::stored_divergence;
 use crate::identity::Identity;
 use crate::member::Member;
 use crate::raft_id::RaftId;
-use crate::record::{decode_entry, decode_log_id, invalid};
+use crate::record::{decode_entry, decode_log_id, invalid, may_be_newer};
 use crate::snapshot;
 use crate::transport::survey;
 use crate::types::{Membership, Payload, RaftEntry};
@@ -92,7 +92,7 @@ impl Store {
                 let bad = |error: io::Error| BadEntry {
                     index: LogIndex(index),
                     cause: error.to_string(),
-                    needs_upgrade: false,
+                    needs_upgrade: may_be_newer(&payload),
                 };
                 replay(&mut state, &mut membership, decode_entry(index, &payload).map_err(bad)?)?;
             }
@@ -102,8 +102,10 @@ impl Store {
         if members.is_empty() {
             return Err(OfflineError::Empty);
         }
-        let (voters, committed) =
-            (membership.voter_ids().map(|id| RaftId(id).member()).collect(), committed.min(state.applied().index));
+        let (voters, committed) = (
+            membership.voter_ids().map(|id| RaftId(id).member()).collect(),
+            committed.min(LogIndex(self.engine.bounds().next().saturating_sub(1)).max(state.applied().index)),
+        );
         Ok(Stored { state, committed, members, voters, identity })
     }
 

@@ -12,6 +12,7 @@ use super::wire::{
 };
 use crate::codec::{self, Kind};
 use crate::fuzz::{FOLDER, GROWTH, assert_round_trips, decode, head, repaired};
+use crate::health::Report;
 use crate::lineage::LineageV2;
 use crate::raft_id::RaftId;
 use crate::record::{self, LogIdV1, RepairsV3, VoteV1};
@@ -42,6 +43,8 @@ fn fuzzed_requests_of_peers_are_rejected_or_round_trip() {
         Request::InitialLevel(2),
         Request::LeaderFailed(FailureReportV1 { vote, last }),
         Request::HasDraft(DraftQueryV1 { upload: 5, applied: 300 }),
+        Request::Health(Report::sample()),
+        Request::Padding(Bytes::from_static(b"xx")),
     ];
     Target::new(FOLDER, "requests_of_peers")
         .samples(requests.iter().map(|request| codec::encode(Kind::Request, request)))
@@ -92,6 +95,7 @@ fn fuzzed_responses_of_peers_are_rejected_or_round_trip() {
         Response::Failed,
         Response::ProcessStart(ProcessStartV1 { started_after_term: 7 }),
         Response::Progress,
+        Response::Health(Report::sample()),
         Response::Contact(ContactV3 { silent_ms: 2_000, disk: Some(7) }),
     ];
     Target::new(FOLDER, "responses_of_peers")

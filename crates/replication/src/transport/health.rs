@@ -4,9 +4,10 @@
 
 use std::time::Duration;
 
+use antfarm_env::PROBE_BYTES;
 use tokio::time::{sleep, timeout};
 
-use crate::health::{Check, PROBE_BYTES, PROBE_INTERVAL};
+use crate::health::{Check, PROBE_INTERVAL};
 use crate::raft_id::RaftId;
 use crate::timing::PING_INTERVAL;
 use crate::transport::hello::{self, Connection, HandshakeError, Refusal};
@@ -77,10 +78,13 @@ impl Link<'_> {
             None => hello::connect(context, address, member, Purpose::Probe, request.protocol()).await?,
         };
         let sent_at = context.env.monotonic();
-        if let Response::Health(report) = connection.call(request).await? {
+        let response = connection.call(request).await?;
+        let took = context.env.monotonic().saturating_sub(sent_at);
+        if let Response::Health(report) = response {
             context.health.receive(member.member(), *report);
-            context.health.record_round_trip(member.member(), context.env.monotonic().saturating_sub(sent_at));
+            context.health.record_round_trip(member.member(), took);
         }
+        context.health.record_response(member.member(), took);
         self.connection = Some(connection);
         Ok(())
     }

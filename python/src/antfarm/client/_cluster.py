@@ -12,6 +12,10 @@ class Cluster(Session):
         """Returns the leader, members, alarms and queues that the responding queen knows."""
         return self._call(views.OverviewDetails, route("GET /v1/cluster/overview"))
 
+    def health(self) -> views.ClusterHealth:
+        """Returns which queen reaches which, the flaws of each, and why the leader last changed."""
+        return self._call(views.ClusterHealth, route("GET /v1/cluster/health"))
+
     def foragers(self, *, state: views.ForagerState | None = None) -> Iterator[views.ForagerStatus]:
         """Lists foragers in registration order."""
         return self._pages(route("GET /v1/foragers", query={"state": state}), "foragers")

@@ -116,6 +116,21 @@ class Bundle(TypedDict):
     files: NotRequired[int | None]
 
 
+class MemberHealth(TypedDict):
+    flaws: list[str]
+    foragers: int
+    id: int
+    reaches_http: list[int]
+    reaches_raft: list[int]
+    relayed_foragers: int
+
+
+class ClusterHealth(TypedDict):
+    leader_change: NotRequired[str | None]
+    members: list[MemberHealth]
+    needs_acceptance: bool
+
+
 CostClass = Literal["cpu", "io", "model"]
 EffectClass = Literal["pure", "idempotent", "guarded", "irrevocable"]
 

@@ -103,6 +103,10 @@ fn a_majority_without_files_acknowledges_nothing_but_can_be_backed_up_from_memor
     }
     let write = leader.http().post("/v1/graphs", &single("late", "noop", &json!({})).to_string()).expect("it responds");
     assert!(write.status >= 500, "{}", write.body);
+    wait_until("the advice", GRAPH_TIMEOUT, || {
+        let advice = cluster.antfarm(&["cluster", "status"]).stderr;
+        advice.contains("restart nothing").then_some(()).context(advice)
+    });
 
     let (file, server) = (path(&cluster, "backup"), followers[0].http().url());
     let _ =

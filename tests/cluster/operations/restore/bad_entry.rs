@@ -51,6 +51,7 @@ fn recover_as_advised(cluster: &Cluster, queen: &Queen, old_fence: u64) -> Value
     assert!(inspected.contains(&format!("log entry {index} cannot be applied")), "{inspected}");
     assert!(offline(cluster, queen, &["recover"]).exits(1).stderr.contains(&format!("--until {index}")));
     assert!(offline(cluster, queen, &["recover", "--until", "0"]).exits(4).stderr.contains("cannot be left out"));
+    assert!(offline(cluster, queen, &["recover", "--until", "1"]).exits(4).stderr.contains("would keep nothing"));
 
     let recovered = offline(cluster, queen, &["recover", "--until", &index]).exits(0).json();
     assert_eq!(recovered["dropped"]["first_index"].to_string(), index);

@@ -97,7 +97,7 @@ fn queens_that_all_come_back_empty_are_unhealthy_while_the_old_foragers_refuse_t
     cluster.queens().iter().for_each(|queen| await_unready(queen, "antfarm cluster restore"));
     let refused =
         cluster.queen(1).http().post("/v1/graphs", r#"{"nodes": {"a": {"tool": "noop"}}}"#).expect("it responds");
-    assert!(refused.status == 503 && refused.body.contains("started without its data"), "{}", refused.body);
+    assert!(refused.status == 409 && refused.body.contains("started without its data"), "{}", refused.body);
 
     let empty = await_backup(0);
     assert!(cluster.antfarm(&["drill", "run", "transfer", "--yes"]).exits(4).stderr.contains("refused_by_foragers"));
@@ -120,6 +120,41 @@ fn queens_that_all_come_back_empty_are_unhealthy_while_the_old_foragers_refuse_t
     }
     assert!(restore("latest").exits(4).stderr.contains("damaged receipt"));
     assert!(restore(&format!("{store}/{old}")).exits(0).json()["backup"].to_string().contains(&old));
+}
+
+#[test]
+fn a_cluster_that_started_empty_refuses_work_until_it_is_accepted_even_with_new_foragers_and_after_restarts() {
+    let cluster = Cluster::spec().foragers(1).start();
+    run_graph(&cluster, "before");
+    let restart_queens = || {
+        cluster.queens().iter().for_each(|queen| assert!(queen.stop().success()));
+        cluster.queens().iter().for_each(|queen| queen.start());
+    };
+    let await_refusal = || cluster.queens().iter().for_each(|queen| await_unready(queen, "antfarm cluster accept"));
+    restart_empty(&cluster, &Vec::from_iter(cluster.queens()));
+    await_refusal();
+
+    let forager = &cluster.foragers()[0];
+    forager.stop();
+    std::fs::remove_dir_all(cluster.scratch().path(forager.name())).expect("it exists");
+    forager.start();
+    restart_queens();
+    wait_until("the new forager", GRAPH_TIMEOUT, || {
+        ensure!(cluster.get("/v1/foragers")?.ok()?["foragers"][0]["state"] == "ready", "it has not joined");
+        Ok(())
+    });
+    await_refusal();
+    let graph = cluster.scratch().write("graph.yaml", "{id: g, nodes: {a: {tool: noop}}}");
+    assert!(cluster.antfarm(&["submit", &graph.to_string_lossy()]).exits(4).stderr.contains("antfarm cluster accept"));
+
+    let _ = cluster.antfarm(&["cluster", "accept"]).exits(0);
+    await_status(&cluster, 0, "1 more failure");
+    restart_queens();
+    for queen in cluster.queens() {
+        let health = wait_until("a response", GRAPH_TIMEOUT, || queen.http().get("/v1/cluster/health")?.ok());
+        assert_eq!(health["needs_acceptance"], false);
+    }
+    run_graph(&cluster, "after");
 }
 
 #[test]

@@ -3,7 +3,7 @@
 use std::io::Cursor;
 use std::path::Path;
 
-use antfarm_client::views::BackupView;
+use antfarm_client::views::StoredBackup;
 use antfarm_env::{Env, SystemEnvironment};
 use antfarm_model::{LogIndex, Namespace, WallTime};
 use antfarm_queen::{QueenOptions, list_backups};
@@ -12,6 +12,7 @@ use antfarm_scheduler::State;
 use antfarm_store::{BackupId, Store, StoreConfig};
 
 use super::{backups, offline};
+use crate::console::Console;
 use crate::exit::Stop;
 
 const SOURCES: &str = "give a backup file, `latest`, or a store as a directory, file:///PATH or s3://BUCKET/PREFIX; \
@@ -25,7 +26,11 @@ enum Target<'a> {
 }
 
 /// Returns the backup, and its path or URL. An existing file takes precedence over the other meanings of its name.
-pub(super) async fn load(source: &Path, options: &QueenOptions) -> anyhow::Result<(String, (Verified, State))> {
+pub(super) async fn load(
+    source: &Path,
+    options: &QueenOptions,
+    console: &Console,
+) -> anyhow::Result<(String, (Verified, State))> {
     let text = source.to_string_lossy();
     let file = text.strip_prefix("file://").map_or(source, Path::new);
     let is_path = text != "latest" && (text.starts_with("file://") || !text.contains("://"));
@@ -38,8 +43,8 @@ pub(super) async fn load(source: &Path, options: &QueenOptions) -> anyhow::Resul
         Ok(_) | Err(_) => text,
     };
     let (store, key) = match Target::parse(&text) {
-        _ if text == "latest" => newest(open_configured(options)?, None).await?,
-        Target::Newest { store, of } => newest(open_url(store, options)?, of).await?,
+        _ if text == "latest" => newest(open_configured(options)?, None, console).await?,
+        Target::Newest { store, of } => newest(open_url(store, options)?, of, console).await?,
         Target::Object { store, key } => (open_url(store, options)?, key.to_owned()),
     };
     let url = format!("{}/{key}", store.url().trim_end_matches('/'));
@@ -58,7 +63,7 @@ pub(super) fn open_configured(options: &QueenOptions) -> anyhow::Result<Store> {
     open(&options.backup_store().ok_or_else(missing)?)
 }
 
-pub(super) async fn list(store: &Store) -> anyhow::Result<Vec<BackupView>> {
+pub(super) async fn list(store: &Store) -> anyhow::Result<Vec<StoredBackup>> {
     let now = WallTime(Env::new(SystemEnvironment::current()).wall_ms());
     list_backups(store, now).await.map_err(|error| Stop::unknown(error.to_string()))
 }
@@ -77,17 +82,26 @@ fn open(config: &StoreConfig) -> anyhow::Result<Store> {
 }
 
 /// Returns the store with the key of the newest backup, which depends only on the store's content.
-async fn newest(store: Store, of: Option<Namespace>) -> anyhow::Result<(Store, String)> {
+async fn newest(store: Store, of: Option<Namespace>, console: &Console) -> anyhow::Result<(Store, String)> {
     let url = store.url();
     let mut found = list(&store).await.map_err(|error| Stop::unknown(format!("{error}; {SOURCES}")))?;
-    found.retain(|backup| of.is_none_or(|uid| uid.to_string() == backup.cluster_uid));
-    found.dedup_by(|older, newest| older.cluster_uid == newest.cluster_uid);
+    found.retain(|it| of.is_none_or(|uid| uid.to_string() == it.backup.cluster_uid));
+    let last_confirmed = found.iter().find(|it| it.confirmed).map(|it| it.backup.url.clone());
+    found.dedup_by(|older, newest| older.backup.cluster_uid == newest.backup.cluster_uid);
     match found.as_slice() {
         [] => {
             let of = of.map(|uid| format!(" of the cluster {uid}")).unwrap_or_default();
             Err(Stop::refused(format!("{url} has no verified backup{of}; {SOURCES}")))
         }
-        [only] => Ok((store, BackupId { namespace: only.cluster_uid.parse()?, index: LogIndex(only.index) }.key())),
+        [StoredBackup { backup, confirmed }] => {
+            if let Some(url) = last_confirmed.filter(|_| !confirmed) {
+                console.notice(&format!(
+                    "warning: no second queen confirmed the newest backup. If the cluster had the alarm `digests_differ`, \
+                     restore the last confirmed one instead: {url}"
+                ));
+            }
+            Ok((store, BackupId { namespace: backup.cluster_uid.parse()?, index: LogIndex(backup.index) }.key()))
+        }
         several => Err(Stop::refused(format!(
             "{url} has backups of {} clusters. Give one of these URLs, the \
              same on every queen. If a restored cluster already runs, give the URL that its restore printed.\n\n{}",

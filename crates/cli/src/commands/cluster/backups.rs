@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use antfarm_client::views::{BackupList, BackupView};
+use antfarm_client::views::{StoredBackup, StoredBackups};
 use antfarm_model::Span;
 use clap::Args;
 
@@ -30,12 +30,12 @@ pub(super) struct Backups {
 impl Backups {
     pub(super) fn run(&self, global: &Global, console: &Console) -> anyhow::Result<Exit> {
         let Some(config) = &self.config else {
-            return connection::with(global, async |client| print(&client.backups().await?, console));
+            return connection::with(global, async |client| print(&client.stored_backups().await?, console));
         };
         let (_, options) = offline::read_config(config, &[])?;
         daemon::block_on(async {
             let store = open_configured(&options)?;
-            let found = BackupList {
+            let found = StoredBackups {
                 url: Some(store.url().to_owned()),
                 every_ms: options.backup_every.map(|every| every.0),
                 keep: options.backups_kept(),
@@ -48,7 +48,7 @@ impl Backups {
     }
 }
 
-fn print(list: &BackupList, console: &Console) -> anyhow::Result<Exit> {
+fn print(list: &StoredBackups, console: &Console) -> anyhow::Result<Exit> {
     console.result(list, || {
         let schedule = match list.every_ms {
             Some(every) => format!("every {}, keeping {}", Span(every), list.keep),
@@ -63,19 +63,21 @@ fn print(list: &BackupList, console: &Console) -> anyhow::Result<Exit> {
     Ok(Exit::Done)
 }
 
-pub(super) fn render(backups: &[BackupView]) -> String {
-    let mut table = Table::new(&["cluster", "taken", "graphs", "open", "foragers", "bytes", "url"]);
-    for backup in backups {
+pub(super) fn render(backups: &[StoredBackup]) -> String {
+    let mut table = Table::new(&["cluster", "taken", "graphs", "open", "foragers", "bytes", "confirmed", "url"]);
+    let all: Vec<_> = backups.iter().map(|stored| stored.backup.clone()).collect();
+    for StoredBackup { backup, confirmed } in backups {
         table.row([
-            or_dash(backup.cluster_id.as_ref()) + if backup.looks_accidental(backups) { " (empty?)" } else { "" },
+            or_dash(backup.cluster_id.as_ref()) + if backup.looks_accidental(&all) { " (empty?)" } else { "" },
             backup.taken_at.clone().unwrap_or_else(|| "unknown: damaged receipt".to_owned()),
             or_dash(backup.graphs.as_ref()),
             or_dash(backup.open_graphs.as_ref()),
             or_dash(backup.foragers.as_ref()),
             backup.bytes.to_string(),
+            if *confirmed { "yes" } else { "no" }.to_owned(),
             backup.url.clone(),
         ]);
     }
     let note = "\n(empty?): no forager joined this cluster, so its queens probably started without their data\n";
-    table.render() + if backups.iter().any(|backup| backup.looks_accidental(backups)) { note } else { "" }
+    table.render() + if all.iter().any(|backup| backup.looks_accidental(&all)) { note } else { "" }
 }

@@ -1,13 +1,13 @@
-//! The health part of `antfarm cluster status`, and `antfarm cluster scrub`.
+//! The health part of `antfarm cluster status`, and the commands `scrub` and `accept`.
 
-use antfarm_client::Client;
 use antfarm_client::views::{ClusterHealth, Scrubbed};
+use antfarm_client::{Client, ClientError};
 use serde_json::json;
 
 use crate::cli::Global;
 use crate::connection;
 use crate::console::Console;
-use crate::exit::Exit;
+use crate::exit::{Exit, Stop};
 use crate::table::Table;
 
 /// Shows who reaches whom.
@@ -38,6 +38,10 @@ pub(super) async fn scrub(client: &Client, global: &Global, console: &Console) -
             Ok(Some(Scrubbed { repaired: Some(damage), .. })) => format!("intact after a new snapshot: {damage}"),
             Ok(Some(_)) => "intact".to_owned(),
             Ok(None) => "unknown: the queen is older than 0.3.0".to_owned(),
+            Err(ClientError::Refused(problem)) if matches!(problem.status, 401 | 403) => {
+                return Err(ClientError::Refused(problem.clone()).into());
+            }
+            Err(ClientError::OutcomeUnknown(why) | ClientError::NoLeader(why)) => format!("unknown: {why}"),
             Err(error) => format!("unknown: {error}"),
         };
         table.row([member.id.to_string(), files]);
@@ -52,4 +56,13 @@ pub(super) async fn scrub(client: &Client, global: &Global, console: &Console) -
         (false, true) => Exit::Done,
         (false, false) => Exit::Unknown,
     })
+}
+
+pub(super) async fn accept(client: &Client, console: &Console) -> anyhow::Result<Exit> {
+    let too_old = || Stop::refused("the queen that responded is older than 0.3.0: name a newer one with --server");
+    let health = client.accept_cluster().await?.ok_or_else(too_old)?;
+    console.result(&health, || {
+        "accepted: the cluster takes work. Foragers of an earlier cluster join it only with empty data directories\n".to_owned()
+    })?;
+    Ok(Exit::Done)
 }

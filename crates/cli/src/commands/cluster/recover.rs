@@ -68,6 +68,11 @@ impl Recover {
             )));
         }
         let dropped = until.map(|until| Dropped::after(&stored.state, &store, until)).transpose()?;
+        if until.is_some() && stored.state.cluster_uid().is_none() && stored.state.is_unused() {
+            return Err(Stop::refused(
+                "that would keep nothing, not even the cluster's identity: check the index of --until",
+            ));
+        }
         drop(store);
         let found = stored.survey(&tcp, &peers).await;
         for (id, state) in &found {
@@ -76,7 +81,7 @@ impl Recover {
         self.check_others(&stored, &found)?;
         self.fences.check_clock(stored.state.wall())?;
 
-        let unconfirmed_entries = stored.state.applied().index.0 - stored.committed.0;
+        let unconfirmed_entries = stored.state.applied().index.0.saturating_sub(stored.committed.0);
         let voters =
             if self.keep_members { offline::configured_members(&config) } else { offline::only_member(&config) };
         let fences =
@@ -86,7 +91,7 @@ impl Recover {
         console.result(&recovered, || {
             recovered.restored.render() + &recovered.dropped.as_ref().map(Dropped::render).unwrap_or_default()
         })?;
-        recovered.restored.advise(&dir, console);
+        recovered.restored.advise(&dir, false, console);
         Ok(Exit::Done)
     }
 

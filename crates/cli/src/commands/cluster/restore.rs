@@ -95,7 +95,7 @@ impl Restore {
                  Replace `join` with the same `initial_members` on every queen, or start this one empty and add it",
             ));
         }
-        let (source, (Verified { header, .. }, state)) = backup_source::load(&self.file, &options).await?;
+        let (source, (Verified { header, .. }, state)) = backup_source::load(&self.file, &options, console).await?;
         self.fences.check_clock(header.taken_at)?;
         let dir = DataDir::lock(&config.data_dir)?;
         if dir.has_data() && !self.force {
@@ -115,7 +115,7 @@ impl Restore {
                 header.cluster, config.cluster_id
             ));
         }
-        restored.advise(&dir, console);
+        restored.advise(&dir, true, console);
         Ok(Exit::Done)
     }
 }
@@ -224,19 +224,22 @@ impl Restored {
         table::fields(&fields)
     }
 
-    pub(super) fn advise(&self, dir: &DataDir, console: &Console) {
+    pub(super) fn advise(&self, dir: &DataDir, has_backup: bool, console: &Console) {
         if dir.belongs_to_root() {
             console
                 .info(&format!("{} belongs to root; if the queen runs as another user, `chown -R` it", self.data_dir));
         }
-        let start = if self.voters.len() > 1 {
+        let source = if has_backup { "the backup" } else { "the last kept entry" };
+        let start = if self.voters.len() > 1 && !has_backup {
+            "empty the data directories of the other queens; then start all queens"
+        } else if self.voters.len() > 1 {
             "restore the same backup on the other queens, or leave their data directories empty; then start all queens"
         } else {
             "start this queen, and add others with `antfarm cluster add`"
         };
         console.hint(&format!(
-            "if lease.ttl or a disconnect_grace was raised after the backup, repeat this with --previous-lease\n{start}\n\
-             `antfarm cluster review` then shows what happened since the backup"
+            "if lease.ttl or a disconnect_grace was raised after {source}, repeat this with --previous-lease\n{start}\n\
+             `antfarm cluster review` then shows what happened since {source}"
         ));
         if self.paused_schedules > 0 {
             console.hint("`antfarm schedule resume --restored` resumes the schedules that were running before");

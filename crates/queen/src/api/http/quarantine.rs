@@ -1,9 +1,10 @@
 //! Refuses the requests that a diverged queen, or a cluster that started empty by accident, must not handle.
 
 use antfarm_api::Operation;
-use antfarm_replication::health::Flaw;
+use antfarm_replication::health::{Acceptance, Flaw};
 
 use super::problem::Problem;
+use crate::alarms::NEEDS_ACCEPTANCE;
 use crate::api::Api;
 
 /// What a diverged queen still serves. These routes describe the queen itself, or only pass bytes on.
@@ -33,18 +34,9 @@ impl Api {
         if health.is_barred() && health.finding(Flaw::Diverged).is_some() && !WITHOUT_STATE.contains(&operation) {
             return Err(Problem::not_ready(format!("this queen {}: try another queen", Flaw::Diverged)));
         }
-        match NEW_WORK.contains(&operation).then(|| self.accidental_start()).flatten() {
-            Some(cause) => Err(Problem::not_ready(format!(
-                "this cluster seems to have started without its data, and accepts no work until a forager joins it: {cause}"
-            ))),
-            None => Ok(()),
+        if NEW_WORK.contains(&operation) && health.acceptance() == Acceptance::Needed {
+            return Err(Problem::conflict(NEEDS_ACCEPTANCE));
         }
-    }
-
-    /// Why this cluster seems to have started empty by accident. A stray forager must not take a cluster that is in use
-    /// out of service, so this holds only while none has joined.
-    pub(crate) fn accidental_start(&self) -> Option<String> {
-        let alarm = self.shared.alarms.refusal()?;
-        self.shared.replica.read(|state| state.foragers().next().is_none()).then_some(alarm.message)
+        Ok(())
     }
 }

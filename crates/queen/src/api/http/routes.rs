@@ -95,6 +95,7 @@ fn handler(operation: Operation, ends: &tunnel::Ends) -> (Handler, Option<Leader
         Operation::ShowHistory => (Handler::new(overview::history), None),
         Operation::ShowDiagnostics => (Handler::new(cluster::diagnostics::show), None),
         Operation::ShowClusterHealth => (Handler::new(cluster::health::show), None),
+        Operation::AcceptCluster => (Handler::new(cluster::health::accept), None),
         Operation::Scrub => (Handler::new(cluster::health::scrub), None),
         Operation::ShowPosition => (Handler::new(cluster::position), current),
         Operation::PutMember => (Handler::new(members::put), proposed),

@@ -3,11 +3,13 @@
 use std::time::Duration;
 
 use antfarm_model::MemberId;
+use antfarm_replication::health::Acceptance;
 use antfarm_replication::{Leadership, Waiting};
 use axum::http::{HeaderMap, header};
 use axum::response::IntoResponse;
 use tokio::time::timeout;
 
+use crate::alarms::NEEDS_ACCEPTANCE;
 use crate::api::Api;
 use crate::api::http::problem::Problem;
 use crate::health::PADDING;
@@ -21,7 +23,7 @@ pub(crate) async fn alive(request: HeaderMap) -> impl IntoResponse {
 }
 
 /// Succeeds if this queen reaches a leader, has applied all committed entries, and commits are not stalled. A cluster
-/// without foragers also must not be refused by any.
+/// that seems to have started empty by accident must also have been accepted.
 ///
 /// Other alarms do not affect readiness. A memory or disk shortage affects all queens at once, and clients must still
 /// reach one of them to delete graphs.
@@ -37,8 +39,8 @@ pub(crate) async fn ready(api: Api) -> Result<&'static str, Problem> {
     if let Some(flaw) = replica.health().flaws(api.shared.config.id).first().filter(|flaw| flaw.bars_leading()) {
         return Err(Problem::not_ready(format!("this queen {flaw}")));
     }
-    if let Some(cause) = api.accidental_start() {
-        return Err(Problem::not_ready(cause));
+    if replica.health().acceptance() == Acceptance::Needed {
+        return Err(Problem::not_ready(NEEDS_ACCEPTANCE));
     }
     let leadership = *replica.leadership().borrow();
     let leads = match leadership {
@@ -87,11 +89,7 @@ pub(crate) async fn ready(api: Api) -> Result<&'static str, Problem> {
 
 impl Api {
     fn cannot_forward_to(&self, leader: MemberId) -> bool {
-        let members = self.shared.replica.health().assessment().members;
-        // The assessment can be older than this queen's knowledge of the leader's membership.
-        self.shared.is_receiving_commits()
-            && members.contains_key(&leader)
-            && members.get(&self.shared.config.id).is_some_and(|own| !own.reaches_api.contains(&leader))
+        self.shared.is_receiving_commits() && self.shared.replica.health().misses_api(self.shared.config.id, leader)
     }
 
     /// Whether this queen is still to replace a voter. While it catches up, its log names its previous generation.

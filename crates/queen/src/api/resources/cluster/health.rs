@@ -1,8 +1,9 @@
-//! Routes for the members' health, and for verifying this queen's files. They are never forwarded.
+//! Routes for the members' health, for verifying this queen's files and for accepting the cluster. None is forwarded.
 
 use antfarm_api::requests::NoQuery;
 use antfarm_api::views::{ClusterHealth, MemberHealth, Scrubbed};
 use antfarm_model::MemberId;
+use antfarm_replication::health::Acceptance;
 use axum::Json;
 
 use crate::api::Api;
@@ -19,7 +20,14 @@ pub(crate) async fn show(api: Api, _: NoQuery) -> Json<ClusterHealth> {
         relayed_foragers: member.activity.relayed_foragers,
         flaws: member.flaws.into_iter().map(|flaw| flaw.as_str().to_owned()).collect(),
     });
-    Json(ClusterHealth { members: members.collect(), leader_change: assessment.leader_change })
+    let needs_acceptance = api.shared.replica.health().acceptance() == Acceptance::Needed;
+    Json(ClusterHealth { members: members.collect(), leader_change: assessment.leader_change, needs_acceptance })
+}
+
+pub(crate) async fn accept(api: Api, query: NoQuery) -> Result<Json<ClusterHealth>, Problem> {
+    api.shared.replica.accept().await.map_err(|error| Problem::not_ready(error.to_string()))?;
+    tracing::info!("an operator accepted this cluster");
+    Ok(show(api, query).await)
 }
 
 pub(crate) async fn scrub(api: Api, _: NoQuery) -> Json<Scrubbed> {

@@ -1,7 +1,7 @@
 //! Routes that list and download automatic backups, for clients that lack the store's credentials.
 
 use antfarm_api::requests::NoQuery;
-use antfarm_api::views::BackupList;
+use antfarm_api::views::StoredBackups;
 use antfarm_scheduler::State;
 use axum::Json;
 use axum::extract::Path;
@@ -14,13 +14,13 @@ use crate::backups::list_backups;
 /// The size of one read from the store.
 const RANGE_BYTES: usize = 2 << 20;
 
-pub(crate) async fn list(api: Api, _: NoQuery) -> Result<Json<BackupList>, Problem> {
+pub(crate) async fn list(api: Api, _: NoQuery) -> Result<Json<StoredBackups>, Problem> {
     let shared = &api.shared;
     let backups = match shared.store.backups() {
         Some(store) => list_backups(store, shared.cluster_wall()).await?,
         None => Vec::new(),
     };
-    Ok(Json(BackupList {
+    Ok(Json(StoredBackups {
         url: shared.store.backups().map(|store| store.url().to_owned()),
         every_ms: shared.options.backup_every.map(|every| every.0),
         keep: shared.options.backups_kept(),

@@ -99,6 +99,11 @@ pub(crate) async fn show(
         view.explanation = format!("assignments are on hold: {shortage}");
         view.change = Some(format!("assignments resume when you {}", shortage.remedy()));
     }
+    let leader = api.shared.config.id;
+    if let Some(flaw) = api.shared.replica.health().flaws(leader).first().filter(|_| !state.is_final()) {
+        view.explanation =
+            format!("{}\nthe leader, queen {leader}, {flaw}: see `antfarm cluster status`", view.explanation);
+    }
     view.explanation.extend(condition.and_then(|condition| condition_line(&condition, state)));
     if archived.is_some() {
         view.change = view.change.map(|_| ARCHIVED.to_owned());

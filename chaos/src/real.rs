@@ -17,6 +17,7 @@ mod config;
 mod cpu_quota;
 mod harness;
 mod host;
+mod lasting;
 mod latency;
 mod machine;
 mod nemesis;
@@ -84,6 +85,9 @@ pub(crate) struct RealArguments {
     /// Write one HTML page with the table of faults and the timeline of every run.
     #[arg(long, value_name = "FILE.html")]
     report: Option<PathBuf>,
+    /// Print the table of lasting faults for this system instead. The names then select faults.
+    #[arg(long, value_name = "SYSTEM", conflicts_with_all = ["all", "minutes", "queens", "judge", "report"])]
+    lasting: Option<lasting::System>,
     /// Check the history in an earlier run's directory, instead of running a scenario.
     #[arg(long, value_name = "DIR", conflicts_with_all = ["names", "all", "list"])]
     judge: Option<PathBuf>,
@@ -105,6 +109,9 @@ impl RealArguments {
 pub(crate) fn real(arguments: &RealArguments) -> anyhow::Result<()> {
     if let Some(folder) = &arguments.judge {
         return judge(folder, arguments.report.as_deref());
+    }
+    if let Some(system) = arguments.lasting {
+        return lasting::print_table(system, arguments);
     }
     if arguments.list {
         for scenario in SCENARIOS {

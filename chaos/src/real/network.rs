@@ -7,7 +7,7 @@ use antfarm_testkit::{Hosts, Ports, binary};
 
 /// A queen's HTTP port in its own network namespace.
 pub(super) const HTTP_PORT: u16 = 7_101;
-const RAFT_PORT: u16 = 7_201;
+pub(super) const RAFT_PORT: u16 = 7_201;
 
 /// The number of queens that share one block of loopback ports.
 const BLOCK: u16 = 4;

@@ -12,6 +12,7 @@ use std::future::Future;
 use std::io;
 use std::pin::Pin;
 
+use antfarm_env::names::{Names, Query};
 use antfarm_env::{Handshake, Identity, Listener, Net, Network, Peer, Stream};
 use tokio::sync::mpsc;
 
@@ -45,24 +46,42 @@ type Pending<'a, T> = Pin<Box<dyn Future<Output = io::Result<T>> + Send + 'a>>;
 
 /// The `Net` for processes on `host`.
 pub(super) fn net(fabric: &Fabric, host: Host) -> Net {
-    Net::new(View { fabric: fabric.clone(), host })
+    Net::new(View { fabric: fabric.clone(), host, names: Names::default() })
 }
 
 struct View {
     fabric: Fabric,
     host: Host,
+    names: Names,
+}
+
+impl View {
+    /// Treats an address as a name that resolves to itself.
+    fn look_up(&self, address: &str, query: Query) {
+        let result = address.parse().map(|resolved| vec![resolved]).map_err(io::Error::other);
+        let Some(delay) = self.fabric.lookup_delay(self.host) else { return query.finish(result) };
+        tokio::spawn(async move {
+            tokio::time::sleep(delay).await;
+            query.finish(result);
+        });
+    }
 }
 
 impl Network for View {
     fn connect<'a>(&'a self, address: &'a str) -> Pending<'a, Stream> {
         Box::pin(async move {
             let to = Host::of(address).ok_or_else(|| io::Error::from(io::ErrorKind::InvalidInput))?;
+            self.names.resolve_with(address, |query| self.look_up(address, query)).await?;
             while !self.fabric.reaches(self.host, to, address) {
                 tokio::time::sleep(fabric::SYN_INTERVAL).await;
             }
             tokio::time::sleep(self.fabric.round_trip(self.host, to)).await;
             self.fabric.connect(self.host, to, address).map(|stream| Box::new(stream) as Stream)
         })
+    }
+
+    fn lookup_problem(&self, address: &str) -> Option<String> {
+        self.names.problem(address)
     }
 
     fn listen<'a>(&'a self, address: &'a str) -> Pending<'a, Box<dyn Listener>> {

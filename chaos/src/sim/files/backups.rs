@@ -4,7 +4,7 @@ use std::io::Cursor;
 
 use antfarm_model::Span;
 use antfarm_replication::backup;
-use antfarm_store::MemoryObjects;
+use antfarm_store::{MemoryObjects, Receipt};
 
 use super::store::{committed, prefix_of};
 
@@ -18,7 +18,13 @@ pub(super) fn harmed_by_deleting(objects: &MemoryObjects, key: &str) -> Option<S
     let mut verified: Vec<u64> =
         names.iter().filter_map(|(name, _)| name.strip_suffix(".json")?.parse().ok()).collect();
     verified.sort_unstable();
-    let mut kept = verified.iter().rev().take(KEEP as usize).map(|index| format!("{prefix}/{index}."));
+    let is_confirmed = |index: &&u64| {
+        let json = objects.get(&format!("{prefix}/{index}.json"), None, u64::MAX);
+        json.is_some_and(|json| serde_json::from_slice(&json).is_ok_and(|receipt: Receipt| receipt.confirmed))
+    };
+    let last_confirmed = verified.iter().rfind(is_confirmed);
+    let mut kept =
+        verified.iter().rev().take(KEEP as usize).chain(last_confirmed).map(|index| format!("{prefix}/{index}."));
     let harmed = kept.find(|stem| key.starts_with(stem) || (key.contains("/files/") && needs(objects, stem, key)));
     harmed.map(|stem| stem + "backup.gz")
 }

@@ -81,6 +81,35 @@ pub(crate) fn run_diverged(seed: u64) -> Result<(), Violation> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::sim::half_broken::faults::{Active, Lasting};
+
+    #[test]
+    fn unconfirmed_backups_do_not_displace_the_last_confirmed_one() {
+        let result = run_script(&plan(7, &[Lasting::NoStore]), async |harness, plan, _| {
+            let cluster = Cluster::start(harness, plan).await?;
+            let leader = harness.client(&[cluster.queen(true)?.host.0], TIMEOUT);
+            let confirmed_after = async |seconds| {
+                sleep(Duration::from_secs(seconds)).await;
+                let list = leader.stored_backups().await?;
+                anyhow::Ok(list.backups.iter().map(|backup| backup.confirmed).collect::<Vec<_>>())
+            };
+            let healthy = confirmed_after(10).await?;
+            ensure!(matches!(healthy[..], [true, true] | [true, true, true]), "{healthy:?}");
+
+            let mut active = Active::default();
+            for follower in harness.queens().iter().filter(|queen| !queen.leads()) {
+                active.add(harness, follower, Lasting::StuckApply);
+            }
+            let alone = confirmed_after(30).await?;
+            ensure!(matches!(alone[..], [false, false, false, .., false, true]), "{alone:?}");
+
+            active.heal(harness);
+            let healed = confirmed_after(20).await?;
+            ensure!(matches!(healed[..], [true, true] | [true, true, true]), "{healed:?}");
+            Ok(())
+        });
+        result.map(drop).expect("the backups are as expected");
+    }
 
     #[test]
     fn a_leader_rewrites_the_damaged_snapshot_that_a_follower_needs() {

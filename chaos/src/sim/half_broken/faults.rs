@@ -16,17 +16,22 @@ use crate::sim::world::CLIENTS_HOST;
 const LARGE_BYTES: usize = 1_401;
 
 const SLOW_LINK: Shape = Shape { delay_ms: 500, nanos_per_byte: 80_000, lost_per_mille: 0 };
+const LOSSY_LINK: Shape = Shape { delay_ms: 0, nanos_per_byte: 0, lost_per_mille: 150 };
 const SLOW_SYNC_MS: u64 = 2_000;
+const SLOW_LOOKUP: Duration = Duration::from_secs(5);
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Lasting {
     Drops(Port, Direction, Peers, Size),
     /// Half a second each way, at 100 kbit/s.
     SlowLink,
+    LossyLink,
     SlowDisk,
     HungDisk,
     StuckTask,
     StuckApply,
+    /// Its connections to the other queens also break, so that it needs lookups.
+    SlowDns,
     NoStore,
     DamagedLog,
     DeletedFiles,
@@ -82,7 +87,15 @@ impl Lasting {
             if random.percent(30) {
                 return any(
                     random,
-                    &[Self::SlowLink, Self::SlowDisk, Self::HungDisk, Self::StuckTask, Self::StuckApply],
+                    &[
+                        Self::SlowLink,
+                        Self::SlowDisk,
+                        Self::HungDisk,
+                        Self::StuckTask,
+                        Self::StuckApply,
+                        Self::SlowDns,
+                        Self::LossyLink,
+                    ],
                 );
             }
             Self::Drops(
@@ -119,6 +132,7 @@ impl Active {
                 }
             }
             Lasting::SlowLink => shape_links(harness, own, SLOW_LINK),
+            Lasting::LossyLink => shape_links(harness, own, LOSSY_LINK),
             Lasting::SlowDisk => queen.health.set_sync_delay_ms(SLOW_SYNC_MS),
             Lasting::HungDisk => {
                 queen.health.stall(true);
@@ -128,6 +142,12 @@ impl Active {
                 self.stuck_tasks.extend(queen.with_queen(|handle, _| tokio::spawn(handle.stall_leader_task())));
             }
             Lasting::StuckApply => drop(queen.is_apply_stuck.send_replace(true)),
+            Lasting::SlowDns => {
+                fabric.delay_lookups(own, SLOW_LOOKUP);
+                for peer in hosts(harness, own, Peers::Queens) {
+                    fabric.break_all(own, peer);
+                }
+            }
             Lasting::NoStore => {
                 let store = harness.files.as_ref().expect("the plan has files").store.clone();
                 tokio::spawn(async move {
@@ -146,6 +166,7 @@ impl Active {
         for queen in harness.queens() {
             queen.is_apply_stuck.send_replace(false);
             queen.health.set_sync_delay_ms(0);
+            harness.fabric.delay_lookups(queen.host, Duration::ZERO);
             shape_links(harness, queen.host, Shape::default());
         }
         harness.fabric.remove_filters();

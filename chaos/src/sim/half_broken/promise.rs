@@ -24,7 +24,7 @@ pub(super) const PROPERTY: &str = "L16 a half-broken queen";
 const MAX_GAP: Duration = Duration::from_secs(5);
 
 /// Each single fault, the alarm that must name its queen, and whether a leader with it must be replaced.
-const TABLE: [(Lasting, &str, bool); 17] = [
+const TABLE: [(Lasting, &str, bool); 19] = [
     (Lasting::Drops(Port::OwnHttp, Direction::In, Peers::All, Size::Any), "queen_unfit", true),
     (Lasting::Drops(Port::OwnHttp, Direction::Out, Peers::All, Size::Large), "queen_unfit", true),
     (Lasting::Drops(Port::OwnRaft, Direction::In, Peers::All, Size::Any), "queen_unfit", true),
@@ -42,6 +42,8 @@ const TABLE: [(Lasting, &str, bool); 17] = [
     (Lasting::NoStore, "store_unreachable", true),
     (Lasting::DamagedLog, "files_damaged", true),
     (Lasting::DeletedFiles, "files_damaged", true),
+    (Lasting::SlowDns, "dns_failing", false),
+    (Lasting::LossyLink, "queen_unfit", true),
 ];
 
 /// The faults that all queens get at once.

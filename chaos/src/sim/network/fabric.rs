@@ -39,6 +39,8 @@ struct State {
     links: BTreeMap<(Host, Host), Link>,
     /// Machines without power.
     powered_off: BTreeSet<Host>,
+    /// How long a name lookup takes on the hosts with a slow name server.
+    lookup_delays: BTreeMap<Host, Duration>,
     listeners: BTreeMap<String, mpsc::Sender<(Stream, String)>>,
     pipes: BTreeMap<u64, Pipe>,
     next: u64,
@@ -63,6 +65,7 @@ impl Fabric {
             random,
             links: BTreeMap::new(),
             powered_off: BTreeSet::new(),
+            lookup_delays: BTreeMap::new(),
             listeners: BTreeMap::new(),
             pipes: BTreeMap::new(),
             next: 0,
@@ -89,6 +92,14 @@ impl Fabric {
 
     pub(in crate::sim) fn add_filter(&self, from: Host, to: Host, filter: Filter) {
         self.state().link(from, to).filters.push(filter);
+    }
+
+    pub(in crate::sim) fn delay_lookups(&self, host: Host, delay: Duration) {
+        self.state().lookup_delays.insert(host, delay);
+    }
+
+    pub(super) fn lookup_delay(&self, host: Host) -> Option<Duration> {
+        self.state().lookup_delays.get(&host).copied().filter(|delay| !delay.is_zero())
     }
 
     /// Removes the filters of all links, none of which may be cut.

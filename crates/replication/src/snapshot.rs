@@ -7,7 +7,7 @@ use std::io;
 
 use antfarm_env::Env;
 use antfarm_scheduler::{LoadError, Snapshot, State};
-use antfarm_storage::{SnapshotFile, SnapshotFiles, SnapshotReader, SnapshotWriter};
+use antfarm_storage::{SnapshotFile, SnapshotFiles, SnapshotReader, SnapshotWriter, StorageError};
 use openraft::RaftSnapshotBuilder;
 use serde::{Deserialize, Serialize};
 
@@ -174,7 +174,15 @@ impl RaftSnapshotBuilder<Types> for SnapshotBuilder {
         let (files, compaction, head) = (self.files.clone(), self.compaction.clone(), meta.clone());
         // The blocking thread also drops the copy of the state, which frees the data that `apply` has replaced
         // meanwhile.
-        let written = self.env.blocking(move || write_if_room(&files, &head, &state, &compaction)).await?;
+        let write = move || match write_if_room(&files, &head, &state, &compaction) {
+            Err(error) if error.get_ref().and_then(|it| it.downcast_ref()).is_some_and(StorageError::is_not_found) => {
+                tracing::warn!(%error, "skipping a snapshot, because its directory was deleted");
+                let _ = files.create_folder(); // otherwise the next snapshot is skipped too
+                Ok(None)
+            }
+            written => written,
+        };
+        let written = self.env.blocking(write).await?;
         let took = self.env.monotonic().saturating_sub(began);
         self.compaction.on_snapshot_ended(written.as_ref().map(|(_, bytes)| *bytes), took);
         let Some((file, bytes)) = written else {

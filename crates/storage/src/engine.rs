@@ -140,6 +140,9 @@ pub trait LogEngine: Send + Sync + 'static {
     fn queue(&self) -> QueueLength;
 
     /// Checks that the log's files were neither deleted nor replaced. It reads little, so it can run every second.
+    ///
+    /// After the first call, a write that finds its files gone stalls instead of failing, and reads keep working. A
+    /// failure would stop the process, whose memory may then hold the only copy of the data.
     #[doc(hidden)]
     fn check_files(&self) -> Result<(), StorageError> {
         Ok(())

@@ -167,6 +167,7 @@ impl LogEngine for QueuedEngine {
     }
 
     fn check_files(&self) -> Result<(), StorageError> {
+        self.queue.check_files()?;
         self.store.check_files().and_then(|()| self.acknowledged.check_linked())
     }
 

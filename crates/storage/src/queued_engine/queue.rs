@@ -30,6 +30,8 @@ pub(crate) struct Queue {
 pub(crate) struct State {
     pub(crate) view: View,
     pub(crate) failure: Option<StorageError>,
+    /// What [`Queue::check_files`] returns. `None` until its first call.
+    files: Option<Result<(), StorageError>>,
     waiting: Vec<Waiting>,
     /// The size of the changes that are queued or being written.
     pub(crate) bytes: usize,
@@ -61,7 +63,8 @@ pub(crate) enum Work {
 
 impl Queue {
     pub(crate) fn new(view: View) -> Self {
-        let state = State { view, failure: None, waiting: Vec::new(), bytes: 0, changes: 0, closing: false };
+        let state =
+            State { view, failure: None, files: None, waiting: Vec::new(), bytes: 0, changes: 0, closing: false };
         Self { state: Mutex::new(state), filled: Condvar::new(), drained: Condvar::new() }
     }
 
@@ -138,6 +141,10 @@ impl Queue {
     /// Stops the engine, failing `group`, all queued changes and all later ones.
     pub(crate) fn fail(&self, group: Option<Group>, error: &StorageError) {
         let mut state = self.state();
+        if error.is_not_found() && state.files.is_some() {
+            state.files = Some(Err(error.clone()));
+            state = self.filled.wait_while(state, |state| !state.closing).unwrap_or_else(PoisonError::into_inner);
+        }
         state.failure = Some(error.clone().into_failed());
         let waiting = std::mem::take(&mut state.waiting);
         drop(state);
@@ -147,6 +154,12 @@ impl Queue {
         for on_durable in written.chain(behind) {
             on_durable(Err(error.clone()));
         }
+    }
+
+    /// The error of a write that found its files gone. From the first call on, [`Queue::fail`] reports such an error
+    /// here, and waits until the queue is closed.
+    pub(crate) fn check_files(&self) -> Result<(), StorageError> {
+        self.state().files.get_or_insert(Ok(())).clone()
     }
 
     /// Closes the queue. The writer exits after writing the remaining changes.

@@ -103,3 +103,24 @@ fn a_deleted_or_replaced_file_is_noticed() {
         }
     }
 }
+
+#[test]
+fn a_write_that_finds_its_files_gone_stalls_and_the_log_stays_readable() {
+    for open in ENGINES {
+        let folder = tempfile::tempdir().expect("a temporary directory");
+        let (engine, (done, results)) = (open(folder.path()), std::sync::mpsc::channel());
+        engine.check_files().expect("nothing has happened yet");
+        fs::remove_dir_all(folder.path()).expect("the test owns the files");
+        // Both engines need their directory for this much data.
+        let records = (0..40).map(|index| Record { index, payload: vec![b'a'; 30_000].into() });
+        engine.append(records.collect(), Box::new(move |result| drop(done.send(result))));
+        while matches!(engine.check_files(), Err(StorageError::Io { operation: "looking for", .. })) {
+            assert!(results.recv_timeout(std::time::Duration::from_millis(1)).is_err(), "the write has ended");
+        }
+        assert!(engine.check_files().is_err_and(|error| error.is_not_found()));
+        assert_eq!(engine.read(0, 1, usize::MAX).expect("it is in memory").len(), 1);
+        assert!(results.try_recv().is_err(), "the write has ended");
+        drop(engine);
+        assert!(results.recv().expect("closing ends the write").is_err());
+    }
+}

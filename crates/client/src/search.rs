@@ -1,5 +1,6 @@
 //! Sends a request to the queens in turn until one gives a final response or the deadline passes.
 
+use std::collections::VecDeque;
 use std::time::Duration;
 
 use antfarm_api::{Problem, ProblemType};
@@ -107,7 +108,10 @@ impl<'a> Search<'a> {
         }
     }
 
-    /// Tries each queen once, in order. Requests overlap if a queen is slow and the request is safe to resend.
+    /// Tries each queen, in order. Requests overlap if a queen is slow and the request is safe to resend.
+    ///
+    /// While a response is outstanding, the queens that failed are tried again. The silent queen may be a leader that
+    /// they are about to replace.
     async fn round(&mut self, first: usize) -> Option<(Answer, usize)> {
         let repeats = self.may_have_arrived && planted(Bug::AnotherId);
         let other = if repeats { self.ask.under_another_id() } else { None };
@@ -116,13 +120,13 @@ impl<'a> Search<'a> {
         let copies = self.copies;
         let send_to =
             |server: usize| async move { (server, Instant::now(), transport.ask(&servers[server], ask, copies).await) };
-        let mut in_flight = FuturesUnordered::new();
+        let (mut in_flight, mut failed) = (FuturesUnordered::new(), VecDeque::new());
         let mut send_next_at = Instant::now();
         loop {
             let may_send = self.may_send() && (copies != Copies::One || in_flight.is_empty());
             if may_send
                 && send_next_at <= Instant::now()
-                && let Some(next) = waiting.next()
+                && let Some(next) = waiting.next().or_else(|| failed.pop_front().filter(|_| !in_flight.is_empty()))
             {
                 in_flight.push(send_to(next));
                 send_next_at = Instant::now() + HEDGE_DELAY;
@@ -130,13 +134,18 @@ impl<'a> Search<'a> {
             if in_flight.is_empty() {
                 return None;
             }
-            let has_next = waiting.len() > 0 && self.may_send() && copies != Copies::One;
+            let has_next = waiting.len() + failed.len() > 0 && self.may_send() && copies != Copies::One;
             let until = if has_next { send_next_at.min(self.end()) } else { self.end() };
             match timeout_at(until, in_flight.next()).await {
-                Ok(Some((server, sent_at, result))) => match self.final_response(server, sent_at, result) {
-                    Some(answer) => return Some((answer, server)),
-                    None => send_next_at = Instant::now(),
-                },
+                Ok(Some((server, sent_at, result))) => {
+                    if let Some(answer) = self.final_response(server, sent_at, result) {
+                        return Some((answer, server));
+                    }
+                    failed.push_back(server);
+                    if waiting.len() > 0 {
+                        send_next_at = Instant::now();
+                    }
+                }
                 Ok(None) => return None,
                 Err(_) if Instant::now() >= self.end() => {
                     self.may_have_arrived = true;
@@ -307,6 +316,17 @@ mod tests {
         client.servers = ["a:1/antfarm".to_owned()].into();
         client.ask(&Ask::read("/v1/graphs")).await.expect("the second try succeeds");
         assert_eq!(mock.requests(), ["a:1 GET /antfarm/v1/graphs"; 2]);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_silent_queen_does_not_keep_the_others_from_being_asked_again() {
+        for failure in [ProblemType::NoLeader, ProblemType::NoQuorum, ProblemType::OutcomeUnknown] {
+            let mock = at_level_3().respond("a:1", MockResponse::no_response());
+            let mock = (0..2).fold(mock, |mock, _| mock.respond("b:1", MockResponse::problem(failure)));
+            let (client, began) = (mock.respond("b:1", MockResponse::new(200, "", "")).client(), Instant::now());
+            let answer = client.ask(&Ask::change(hyper::Method::POST, "/")).await.expect("b leads by its third try");
+            assert_eq!((answer.server.as_str(), began.elapsed()), ("b:1", 3 * HEDGE_DELAY));
+        }
     }
 
     #[tokio::test(start_paused = true)]

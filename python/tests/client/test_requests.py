@@ -66,6 +66,12 @@ def test_a_silent_queen_is_overtaken(monkeypatch):
         assert client.graph("g") == "second"
 
 
+def test_a_silent_queen_does_not_keep_the_others_from_being_asked_again(monkeypatch):
+    monkeypatch.setattr(_search, "HEDGE_SECONDS", 0.01)
+    with queens([HANG], [NO_LEADER, NO_LEADER, ok("second")]) as (client, *_):
+        assert client.graph("g") == "second"
+
+
 def test_an_upload_leaves_a_queen_that_fails_its_probe(monkeypatch):
     monkeypatch.setattr(_transport, "PROBE_TIMEOUT_SECONDS", 0.2)
     with queens([HANG], [ok("second")]) as (client, *_):

@@ -61,16 +61,24 @@ class Search:
             sleep(ROUND_PAUSE_SECONDS)
 
     def _round(self, waiting: list[str]) -> Response | None:
-        in_flight: dict[Future[Response], float] = {}
+        """While one queen is silent, those that failed are tried again, because they may be about to replace it."""
+        in_flight: dict[Future[Response], tuple[str, float]] = {}
+        failed: list[str] = []
         while (left := self._seconds_left()) > 0:
             if waiting and self._may_send() and not (self._copies is Copies.ONE and in_flight):
-                in_flight[in_thread(partial(self._transport.send, waiting.pop(0), self._request, left))] = monotonic()
+                server = waiting.pop(0)
+                in_flight[in_thread(partial(self._transport.send, server, self._request, left))] = server, monotonic()
             if not in_flight:
                 break
             patience = min(left, HEDGE_SECONDS + self._request.hold_seconds)
-            for future in wait(in_flight, patience, FIRST_COMPLETED).done:
-                if response := self._final(future.result, in_flight.pop(future)):
+            done = wait(in_flight, patience, FIRST_COMPLETED).done
+            for future in done:
+                server, sent_at = in_flight.pop(future)
+                if response := self._final(future.result, sent_at):
                     return response
+                failed.append(server)
+            if failed and not (done or waiting):
+                waiting.append(failed.pop(0))
         self._may_have_arrived |= bool(in_flight)
         return None
 

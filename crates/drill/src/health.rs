@@ -26,6 +26,9 @@ const REMINDERS: &[AlarmName] = &[
     AlarmName::TwoVoters,
 ];
 
+/// Warnings that a fault can still raise a moment after it has ended, when the cluster has already looked healthy.
+const AFTEREFFECTS: &[AlarmName] = &[AlarmName::ForagersRelayed, AlarmName::QueenUnfit];
+
 /// Each queen's status in member order, or the error from requesting it.
 pub(crate) struct Statuses(pub(crate) Vec<Result<DrillStatus, String>>);
 
@@ -72,6 +75,17 @@ impl Statuses {
             problem(status, scope, &BTreeSet::new(), None).map_or(Ok(()), Err)?;
         }
         Ok(Healthy { queens, leader, scope })
+    }
+
+    /// Removes the [`AFTEREFFECTS`] that concern these members.
+    pub(crate) fn without_aftereffects(mut self, members: &BTreeSet<u64>) -> Self {
+        let is_aftereffect = |alarm: &Alarm| {
+            !alarm.critical
+                && AFTEREFFECTS.contains(&alarm.name())
+                && alarm.member.is_some_and(|id| members.contains(&id))
+        };
+        self.0.iter_mut().flatten().for_each(|status| status.alarms.retain(|alarm| !is_aftereffect(alarm)));
+        self
     }
 
     /// Describes a fault that the drill did not cause, if any. `victims` has the indexes of the queens that the drill
@@ -189,6 +203,18 @@ mod tests {
             assert!(with(&[&reminder, &alarm(None)]).into_healthy(Scope::Everything, 100).is_err());
             assert!(with(&[&Alarm { critical: true, ..reminder }]).into_healthy(Scope::Everything, 100).is_err());
         }
+    }
+
+    #[test]
+    fn an_aftereffect_of_the_last_trial_delays_the_next_one_but_does_not_stop_the_drill() {
+        let before = statuses(|_| {}).into_healthy(Scope::Everything, 100).expect("it is healthy");
+        let with = |alarm: &Alarm| statuses(|all| all[1].alarms.push(alarm.clone()));
+        let stops = |alarm: &Alarm| {
+            with(alarm).without_aftereffects(&[2].into()).real_fault(&before, &BTreeSet::new(), DRILL).is_some()
+        };
+        let relayed = Alarm { name: AlarmName::ForagersRelayed.into(), ..alarm(Some(2)) };
+        assert!(!stops(&relayed) && with(&relayed).into_healthy(Scope::Everything, 100).is_err());
+        assert!(stops(&alarm(Some(2))) && stops(&Alarm { member: Some(3), ..relayed }));
     }
 
     #[test]

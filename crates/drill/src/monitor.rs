@@ -23,11 +23,13 @@ pub(crate) struct Monitor {
     baseline: RefCell<Healthy>,
     /// The indexes of the queens that the current trial disturbs. Their problems are not real faults.
     victims: RefCell<BTreeSet<usize>>,
+    /// The member ids of the queens that recovered last.
+    recovered: RefCell<BTreeSet<u64>>,
 }
 
 impl Monitor {
     pub(crate) fn new(baseline: Healthy) -> Self {
-        Self { baseline: baseline.into(), victims: RefCell::default() }
+        Self { baseline: baseline.into(), victims: RefCell::default(), recovered: RefCell::default() }
     }
 
     pub(crate) fn add_victims(&self, queen_indexes: impl IntoIterator<Item = usize>) {
@@ -40,6 +42,7 @@ impl Monitor {
 
     /// Resumes monitoring the queens that the trial disturbed, with their status in `recovered` as the new baseline.
     pub(crate) fn resume(&self, recovered: &Healthy) {
+        self.recovered.replace(self.victims().into_iter().map(|index| recovered.queens[index].member).collect());
         for queen_index in self.victims.take() {
             self.baseline.borrow_mut().queens[queen_index].clone_from(&recovered.queens[queen_index]);
         }
@@ -52,6 +55,7 @@ impl Monitor {
         loop {
             sleep(INTERVAL).await;
             let (began, statuses) = (now(), queens.statuses_within(timeout).await);
+            let statuses = statuses.without_aftereffects(&self.recovered.borrow());
             match statuses.real_fault(&self.baseline.borrow(), &self.victims.borrow(), drill) {
                 None => since = None,
                 Some(fault) if began.saturating_sub(*since.get_or_insert(began)) >= REAL_FAULT_AFTER => return fault,

@@ -1,9 +1,11 @@
 //! Drills in which the leader keeps sending heartbeats, but cannot do a part of its work.
 
+use std::pin::pin;
 use std::time::Duration;
 
 use antfarm_client::api::FaultKind;
 use anyhow::{Context, ensure};
+use futures_util::TryFutureExt;
 
 use crate::trial::{Trial, Unconfirmed};
 use crate::wait::{self, now};
@@ -32,9 +34,15 @@ pub(super) async fn cut_off_foragers(trial: &mut Trial<'_>) -> anyhow::Result<St
         ensure!(own.relayed_foragers > 0, "the leader has no relayed session");
         Ok(())
     });
+    let mut relayed = pin!(relayed.map_ok(|()| format!("a follower relayed foragers to queen {old}")));
     let evidence = tokio::select! {
-        replaced = trial.failover(before.term(), start, within) => replaced.map(|()| format!("queen {old} handed over"))?,
-        Ok(()) = relayed => format!("a follower relayed foragers to queen {old}"),
+        replaced = trial.failover(before.term(), start, within) => match replaced {
+            Ok(()) => format!("queen {old} handed over"),
+            Err(error) if error.is::<Unconfirmed>() => return Err(error),
+            // A tunnel opens only during the fault, but the leader reports it a moment later.
+            Err(error) => relayed.await.context(error)?,
+        },
+        evidence = &mut relayed => evidence?,
     };
     let took = now().saturating_sub(start);
     heal_and_confirm(trial, start, FaultKind::CutOffForagers).await?;

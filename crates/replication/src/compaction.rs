@@ -153,7 +153,7 @@ impl Compaction {
         (progress.snapshot_requested, progress.not_before) = (false, Duration::MAX);
     }
 
-    /// Records the end of a snapshot. `written` is its size, or `None` if it was skipped for lack of disk space.
+    /// Records the end of a snapshot. `written` is its size, or `None` if it was skipped.
     pub(crate) fn on_snapshot_ended(&self, written: Option<u64>, took: Duration) {
         let mut progress = self.progress();
         progress.not_before = self.0.env.monotonic() + took * PAUSE_FACTOR;
@@ -163,9 +163,12 @@ impl Compaction {
             Some(bytes) => progress.usage.snapshot_bytes = bytes,
             None => progress.not_before += NO_ROOM_PAUSE,
         }
-        let had_room = !std::mem::replace(&mut progress.no_room, written.is_none());
-        drop(progress);
-        if had_room && written.is_none() {
+    }
+
+    /// Records whether the disk has room for a snapshot, and warns when it no longer has.
+    pub(crate) fn record_room(&self, has_room: bool) {
+        let had_room = !std::mem::replace(&mut self.progress().no_room, !has_room);
+        if had_room && !has_room {
             tracing::warn!("no disk space for a snapshot; keeping the log until graphs are deleted or space is freed");
         }
     }

@@ -209,9 +209,11 @@ fn write_if_room(
         files.remove_older().map_err(io::Error::other)?;
         let bytes: u64 = state.records().map(|record| (LENGTH_BYTES + record.len()) as u64).sum();
         if files.space().is_some_and(|space| space.free_bytes < bytes + bytes / 64 + SPARE_BYTES) {
+            compaction.record_room(false);
             return Ok(None);
         }
     }
+    compaction.record_room(true);
     let written = write(files, meta, state, |bytes| compaction.record(|usage| usage.partial_bytes = bytes))?;
     if is_scarce {
         files.remove_older().map_err(io::Error::other)?;

@@ -139,6 +139,7 @@ async fn assemble(
         config,
     });
     tasks.spawn(Monitor::new(core.clone(), checkpoints.clone(), disk_watch.clone(), repair.enabled).run());
+    core.engine.stall_on_lost_files(); // the scrubber reports the loss
     let scrubber = Arc::new(Scrubber::new(core.clone(), files.clone(), compaction.clone()));
     tasks.spawn(scrubber.clone().run());
     let hints = (context.role.clone(), core.leadership.clone(), core.members.clone());

@@ -107,6 +107,10 @@ impl LogEngine for WatchedEngine {
         self.engine.queue()
     }
 
+    fn stall_on_lost_files(&self) {
+        self.engine.stall_on_lost_files();
+    }
+
     fn check_files(&self) -> Result<(), StorageError> {
         self.engine.check_files()
     }

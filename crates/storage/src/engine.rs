@@ -139,10 +139,12 @@ pub trait LogEngine: Send + Sync + 'static {
     /// is room.
     fn queue(&self) -> QueueLength;
 
+    /// From now on, a write that finds its files gone stalls instead of failing, and reads keep working. A failure would
+    /// stop the process, whose memory may then hold the only copy of the data. [`LogEngine::check_files`] reports it.
+    #[doc(hidden)]
+    fn stall_on_lost_files(&self) {}
+
     /// Checks that the log's files were neither deleted nor replaced. It reads little, so it can run every second.
-    ///
-    /// After the first call, a write that finds its files gone stalls instead of failing, and reads keep working. A
-    /// failure would stop the process, whose memory may then hold the only copy of the data.
     #[doc(hidden)]
     fn check_files(&self) -> Result<(), StorageError> {
         Ok(())

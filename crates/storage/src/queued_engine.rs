@@ -166,8 +166,12 @@ impl LogEngine for QueuedEngine {
         queue_length(self.queue.state().bytes)
     }
 
+    fn stall_on_lost_files(&self) {
+        self.queue.state().stalls_on_lost_files = true;
+    }
+
     fn check_files(&self) -> Result<(), StorageError> {
-        self.queue.check_files()?;
+        self.queue.state().lost_files.clone().map_or(Ok(()), Err)?;
         self.store.check_files().and_then(|()| self.acknowledged.check_linked())
     }
 

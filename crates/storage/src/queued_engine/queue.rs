@@ -30,8 +30,10 @@ pub(crate) struct Queue {
 pub(crate) struct State {
     pub(crate) view: View,
     pub(crate) failure: Option<StorageError>,
-    /// What [`Queue::check_files`] returns. `None` until its first call.
-    files: Option<Result<(), StorageError>>,
+    /// See [`LogEngine::stall_on_lost_files`](crate::LogEngine::stall_on_lost_files).
+    pub(crate) stalls_on_lost_files: bool,
+    /// The error of the write that is stalled for that reason.
+    pub(crate) lost_files: Option<StorageError>,
     waiting: Vec<Waiting>,
     /// The size of the changes that are queued or being written.
     pub(crate) bytes: usize,
@@ -63,8 +65,16 @@ pub(crate) enum Work {
 
 impl Queue {
     pub(crate) fn new(view: View) -> Self {
-        let state =
-            State { view, failure: None, files: None, waiting: Vec::new(), bytes: 0, changes: 0, closing: false };
+        let state = State {
+            view,
+            failure: None,
+            stalls_on_lost_files: false,
+            lost_files: None,
+            waiting: Vec::new(),
+            bytes: 0,
+            changes: 0,
+            closing: false,
+        };
         Self { state: Mutex::new(state), filled: Condvar::new(), drained: Condvar::new() }
     }
 
@@ -139,10 +149,11 @@ impl Queue {
     }
 
     /// Stops the engine, failing `group`, all queued changes and all later ones.
+    /// If the write must stall instead, this happens only when the queue is closed.
     pub(crate) fn fail(&self, group: Option<Group>, error: &StorageError) {
         let mut state = self.state();
-        if error.is_not_found() && state.files.is_some() {
-            state.files = Some(Err(error.clone()));
+        if error.is_not_found() && state.stalls_on_lost_files {
+            state.lost_files = Some(error.clone());
             state = self.filled.wait_while(state, |state| !state.closing).unwrap_or_else(PoisonError::into_inner);
         }
         state.failure = Some(error.clone().into_failed());
@@ -154,12 +165,6 @@ impl Queue {
         for on_durable in written.chain(behind) {
             on_durable(Err(error.clone()));
         }
-    }
-
-    /// The error of a write that found its files gone. From the first call on, [`Queue::fail`] reports such an error
-    /// here, and waits until the queue is closed.
-    pub(crate) fn check_files(&self) -> Result<(), StorageError> {
-        self.state().files.get_or_insert(Ok(())).clone()
     }
 
     /// Closes the queue. The writer exits after writing the remaining changes.

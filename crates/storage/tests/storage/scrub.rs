@@ -109,7 +109,7 @@ fn a_write_that_finds_its_files_gone_stalls_and_the_log_stays_readable() {
     for open in ENGINES {
         let folder = tempfile::tempdir().expect("a temporary directory");
         let (engine, (done, results)) = (open(folder.path()), std::sync::mpsc::channel());
-        engine.check_files().expect("nothing has happened yet");
+        engine.stall_on_lost_files();
         fs::remove_dir_all(folder.path()).expect("the test owns the files");
         // Both engines need their directory for this much data.
         let records = (0..40).map(|index| Record { index, payload: vec![b'a'; 30_000].into() });

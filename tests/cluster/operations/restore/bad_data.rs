@@ -4,9 +4,9 @@ use std::fs;
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 
-use antfarm_testkit::{Cluster, Queen, wait_until};
+use antfarm_testkit::{Cluster, Queen, Scratch, wait_until};
 use anyhow::{Context, ensure};
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::bad_entry::rewrite_log;
 use super::self_repair::{REPAIR, await_repair, await_status, await_unready, restart_empty};
@@ -68,6 +68,49 @@ fn a_damaged_snapshot_is_rewritten_by_a_running_queen_and_repaired_when_it_preve
     followers[1].start();
     await_repair(followers[1]);
     assert!(!files(&cluster, followers[1], "damaged/snapshots", ".snap").is_empty());
+}
+
+#[test]
+fn a_queen_that_loses_the_directory_of_its_snapshots_keeps_running_and_writes_a_new_one() {
+    let cluster = Cluster::spec().foragers(1).queen_settings(SNAPSHOTS).start();
+    let (queen, mut ids) = (cluster.leader(), (0..).map(|number| format!("g-{number}")));
+    let directory = format!("{}/snapshots", path(&cluster, queen.name()));
+    // The first time, the next snapshot can find the loss before the check of the files does.
+    for round in 0..2 {
+        fs::rename(&directory, format!("{directory}-{round}")).expect("it exists");
+        wait_until("a snapshot", GRAPH_TIMEOUT, || {
+            run_graph(&cluster, &ids.next().unwrap_or_default());
+            files(&cluster, queen, "snapshots", ".snap").pop().context("there is none")
+        });
+    }
+    assert!(!queen.log().contains("no disk space"));
+    let _ = cluster.antfarm(&["cluster", "scrub"]).exits(0);
+    queen.kill();
+    queen.start();
+    cluster.wait_for_success("g-0", GRAPH_TIMEOUT);
+}
+
+#[test]
+fn restoring_an_unconfirmed_backup_names_the_last_confirmed_one() {
+    let scratch = Scratch::new();
+    let settings = format!("[backup]\nevery = \"1s\"\nurl = \"file://{}\"\n", scratch.path("backups").display());
+    let cluster = Cluster::spec().foragers(1).queen_settings(&settings).start();
+    let confirmed = |list: &Value| {
+        let all = list["backups"].as_array().into_iter().flatten().filter(|it| it["confirmed"] == true);
+        all.filter_map(|it| it["url"].as_str()).map(str::to_owned).collect::<Vec<_>>()
+    };
+    run_graph(&cluster, "g");
+    wait_until("two confirmed backups", GRAPH_TIMEOUT, || {
+        confirmed(&cluster.get("/v1/cluster/backups")?.ok()?).get(1).cloned().context("there are fewer")
+    });
+    cluster.queens().iter().for_each(|queen| queen.kill());
+    let urls = confirmed(&offline(&cluster, cluster.queen(1), &["backups"]).exits(0).json());
+    let file = urls[0].trim_start_matches("file://").replace(".backup.gz", ".json");
+    let mut receipt: Value = serde_json::from_slice(&fs::read(&file).expect("it exists")).expect("it is JSON");
+    receipt["confirmed"] = false.into();
+    fs::write(file, receipt.to_string()).expect("it is writable");
+    let warning = offline(&cluster, cluster.queen(1), &["restore", "latest", "--force"]).exits(0).stderr;
+    assert!(warning.contains(&format!("restore the last confirmed one instead: {}", urls[1])), "{warning}");
 }
 
 #[test]

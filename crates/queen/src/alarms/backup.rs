@@ -1,4 +1,4 @@
-//! The alarm about the age of the newest automatic backup.
+//! The alarm about automatic backups that are not taken, or not pruned.
 
 use std::time::Duration;
 
@@ -14,15 +14,20 @@ use crate::shared::Shared;
 /// A backup is overdue at this many times `backup.every`.
 const MAX_INTERVALS: u64 = 2;
 
+/// How many backups beyond `backup.keep` are tolerated.
+const MAX_EXCESS: usize = 2;
+
 /// How long a backup must be overdue, so that a cluster that has just started can take one.
 const GRACE: Duration = Duration::from_secs(10);
 
-/// The newest backup is too old, or the first one is due.
+/// The newest backup is too old, the first one is due, or old ones pile up.
 #[derive(Debug, Clone)]
 pub(super) struct Overdue {
     observed_for: Duration,
     age: Option<Span>,
     every: Span,
+    /// The number of kept backups, if they are on time but too many.
+    piled_up: Option<usize>,
     is_upgraded: bool,
     /// The latest error, if this queen leads.
     error: Option<String>,
@@ -37,10 +42,15 @@ impl Overdue {
             .read(|state| (newest_age(state, now), is_due(state, every, now), state.follows(Rule::Files)));
         let before = shared.alarms.alarm_state().work.backup.as_ref().map(|overdue| overdue.observed_for);
         let has_joined = shared.replica.applied().borrow().0 > 0;
-        age.map_or(is_due && has_joined, |age| age.0 > MAX_INTERVALS * every.0).then(|| Self {
+        let is_late = age.map_or(is_due && has_joined, |age| age.0 > MAX_INTERVALS * every.0);
+        // Only the leader's `backup.keep` applies.
+        let kept = shared.published_liveness().map(|_| shared.replica.read(|state| state.backups().kept.len()));
+        let piled_up = kept.filter(|kept| !is_late && *kept > shared.options.backups_kept() as usize + MAX_EXCESS);
+        (is_late || piled_up.is_some()).then(|| Self {
             observed_for: before.map_or(Duration::ZERO, |before| before + interval),
             age,
             every,
+            piled_up,
             is_upgraded,
             error: shared.store.with_reports(|reports| reports.backup_error.clone()),
         })
@@ -48,7 +58,11 @@ impl Overdue {
 }
 
 pub(super) fn backup_overdue(observed: &Observations) -> Vec<Alarm> {
-    let alarm = |Overdue { age, every, is_upgraded, error, .. }: &Overdue| {
+    let alarm = |Overdue { age, every, piled_up, is_upgraded, error, .. }: &Overdue| {
+        if let Some(kept) = piled_up {
+            let cause = error.as_deref().unwrap_or("none is deleted until a second queen confirms a new one");
+            return warning(AlarmName::BackupOverdue, None, format!("{kept} backups exceed backup.keep; {cause}"));
+        }
         let finding = match age {
             Some(age) => format!("the newest backup is {} old", Span::from_secs(age.0 / 1_000)),
             None => "the cluster has no backup".to_owned(),

@@ -175,3 +175,26 @@ async fn a_request_raises_an_alarm_only_if_no_forager_could_ever_hold_it() {
     let alarm = wait_until_raised(&cluster, 1, AlarmName::WorkUnassigned, None).await;
     assert!(alarm.message.starts_with("huge/a "), "{alarm:?}");
 }
+
+#[tokio::test(start_paused = true)]
+async fn an_unfit_queen_leads_while_the_others_are_worse_and_explain_names_its_flaw() {
+    let cluster = Cluster::of(3, &[]).await.with_echo().await;
+    cluster.submit("g").await;
+    let leader = cluster.leader().await;
+    for follower in cluster.followers().await {
+        tokio::spawn(cluster.queen(follower).stall_leader_task());
+        wait_until_raised(&cluster, leader, AlarmName::QueenUnfit, Some(follower)).await;
+    }
+    for follower in cluster.followers().await {
+        let mut forager = Forager::connect_to(&cluster, follower).await;
+        tokio::spawn(async move {
+            loop {
+                forager.send(hello("cut-off")).await;
+                sleep(POLL_INTERVAL).await;
+            }
+        });
+    }
+    wait_until_raised(&cluster, leader, AlarmName::QueenUnfit, Some(leader)).await;
+    let text = cluster.client().explain("g", "a").await.expect("the node exists").explanation;
+    assert!(text.contains(&format!("the leader, queen {leader}, is not reached by most foragers")), "{text}");
+}

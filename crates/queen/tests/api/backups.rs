@@ -14,8 +14,8 @@ use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use tokio::time::sleep;
 
-use crate::alarms::{wait_until_cleared, wait_until_raised};
-use crate::cluster::Cluster;
+use crate::alarms::{alarms, wait_until_cleared, wait_until_raised};
+use crate::cluster::{Cluster, http, raft};
 use crate::metrics::metric;
 use crate::producer::{LONG_LEASE, Producer, assert_refused, bytes, get, one_file, store, submit, wait_for};
 
@@ -70,6 +70,25 @@ async fn a_cluster_that_shrank_to_one_queen_keeps_its_last_confirmed_backup_and_
     sleep(5 * EVERY).await;
     let kept = [first, next_backup(&cluster, &backend).await, next_backup(&cluster, &backend).await];
     wait_for(async || (verified(&cluster, &backend).await == kept).then_some(())).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn unconfirmed_backups_that_pile_up_raise_an_alarm_until_a_new_one_is_confirmed() {
+    let backend = MemoryBackend::default();
+    let mut cluster = start(1, &backend, "2").await;
+    let witness = cluster.join().await;
+    cluster.client_of(&[1]).add_member(witness as u64, &http(witness), &raft(witness)).await.expect("it is new");
+    sleep(EVERY).await;
+    let confirmed = next_backup(&cluster, &backend).await;
+    cluster.stop(witness).await;
+    sleep(6 * EVERY).await;
+    let alarm = wait_until_raised(&cluster, 1, AlarmName::BackupOverdue, None).await;
+    assert!(alarm.message.contains("until a second queen confirms"), "{alarm:?}");
+    assert_eq!(verified(&cluster, &backend).await[0], confirmed);
+
+    cluster.start(witness).await;
+    wait_for(async || (verified(&cluster, &backend).await.len() == 2).then_some(())).await;
+    wait_for(async || alarms(&cluster, 1).await.iter().all(|it| it.name != alarm.name).then_some(())).await;
 }
 
 #[tokio::test(start_paused = true)]

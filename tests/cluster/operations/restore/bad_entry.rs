@@ -79,6 +79,7 @@ fn an_undecodable_entry_is_named_and_a_recovery_keeps_what_came_before() {
         wait_until("an exit", GRAPH_TIMEOUT, || cluster.queens().iter().find(|it| !it.runs()).context("all run"));
     let changes = recover_as_advised(&cluster, stopped, fence);
     assert!(changes["submit later"] == 1 && changes["unknown: the entry cannot be decoded"].is_u64(), "{changes}");
+    assert!(changes["end an attempt"].is_u64(), "{changes}");
 }
 
 #[test]

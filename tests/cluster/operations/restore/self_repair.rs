@@ -147,8 +147,9 @@ fn a_cluster_that_started_empty_refuses_work_until_it_is_accepted_even_with_new_
     let graph = cluster.scratch().write("graph.yaml", "{id: g, nodes: {a: {tool: noop}}}");
     assert!(cluster.antfarm(&["submit", &graph.to_string_lossy()]).exits(4).stderr.contains("antfarm cluster accept"));
 
-    let _ = cluster.antfarm(&["cluster", "accept"]).exits(0);
+    assert!(cluster.antfarm(&["cluster", "accept"]).exits(0).stdout.contains("the cluster takes work"));
     await_status(&cluster, 0, "1 more failure");
+    assert!(cluster.antfarm(&["cluster", "accept"]).exits(0).stdout.contains("was not waiting"));
     restart_queens();
     for queen in cluster.queens() {
         let health = wait_until("a response", GRAPH_TIMEOUT, || queen.http().get("/v1/cluster/health")?.ok());

@@ -60,9 +60,13 @@ pub(super) async fn scrub(client: &Client, global: &Global, console: &Console) -
 
 pub(super) async fn accept(client: &Client, console: &Console) -> anyhow::Result<Exit> {
     let too_old = || Stop::refused("the queen that responded is older than 0.3.0: name a newer one with --server");
+    let was_needed = client.cluster_health().await?.ok_or_else(too_old)?.needs_acceptance;
     let health = client.accept_cluster().await?.ok_or_else(too_old)?;
-    console.result(&health, || {
-        "accepted: the cluster takes work. Foragers of an earlier cluster join it only with empty data directories\n".to_owned()
-    })?;
+    let text = if was_needed {
+        "accepted: the cluster takes work. Foragers of an earlier cluster join it only with empty data directories\n"
+    } else {
+        "accepted, although the cluster was not waiting for that\n"
+    };
+    console.result(&health, || text.to_owned())?;
     Ok(Exit::Done)
 }

@@ -6,7 +6,7 @@ use std::sync::mpsc;
 use antfarm_model::{GraphNo, LogIndex, Span};
 use antfarm_replication::bad_entry::BadEntry;
 use antfarm_replication::offline::{OfflineError, Store, Stored};
-use antfarm_scheduler::{AccessCommand, Command, GraphSource, State, decode_graph};
+use antfarm_scheduler::{AccessCommand, Command, GraphSource, LeaseCommand, State, decode_graph};
 use serde::Serialize;
 
 use crate::exit::Stop;
@@ -93,7 +93,7 @@ impl Dropped {
 }
 
 /// Names the subject of the changes that an operator may have to repeat.
-#[expect(clippy::wildcard_enum_match_arm, reason = "every other command is counted under its own name")]
+#[expect(clippy::wildcard_enum_match_arm, reason = "every other command is counted under its topic")]
 fn describe(command: &Command, kept: &State) -> Vec<String> {
     let submit =
         |bytes: &[u8]| decode_graph(bytes).map_or_else(|_| "submit".to_owned(), |it| format!("submit {}", it.id));
@@ -113,6 +113,35 @@ fn describe(command: &Command, kept: &State) -> Vec<String> {
         Command::Access(AccessCommand::RevokeToken(name)) => format!("revoke token {name}"),
         Command::Access(AccessCommand::RevokeBootstrapToken(_)) => "revoke the bootstrap token".to_owned(),
         Command::Access(AccessCommand::RevokeForager(name)) => format!("revoke forager {name}"),
-        other => format!("command {}", format!("{other:?}").split(['(', ' ']).next().unwrap_or_default()),
+        Command::ResumeGraph { graph } => on_graph("resume", graph),
+        Command::RemoveGraph { graph, .. } => on_graph("delete", graph),
+        other => topic(other).to_owned(),
     }]
+}
+
+#[expect(clippy::wildcard_enum_match_arm, reason = "the cluster repeats the other commands by itself")]
+#[expect(deprecated, reason = "the log has each command in its oldest form")]
+fn topic(command: &Command) -> &'static str {
+    match command {
+        Command::DefineTool(_)
+        | Command::PutTool(_)
+        | Command::PutLimitedTool(_)
+        | Command::Lease(LeaseCommand::PutToolWithGrace { .. }) => "define a tool",
+        Command::DeleteTool { .. } => "delete a tool",
+        Command::Decide(_) => "decide the outcome of an attempt",
+        Command::RetryGraph(_) => "retry a graph",
+        Command::Started { .. } => "start an attempt",
+        Command::End { .. } => "end an attempt",
+        Command::Drain { .. } => "drain a forager",
+        Command::Undrain { .. } => "undrain a forager",
+        Command::RemoveForager { .. } => "remove a forager",
+        Command::RaiseFeatureLevel { .. } => "upgrade the cluster",
+        Command::Configure(_) => "change the settings",
+        Command::Access(_) => "change access rights",
+        Command::Schedule(_) => "change or run a schedule",
+        Command::Flow(_) => "settle an approval, a condition or a sub-graph",
+        Command::Files(_) => "record bundles, outputs or backups",
+        Command::Restore(_) => "review an earlier restore",
+        _ => "other bookkeeping",
+    }
 }

@@ -14,7 +14,7 @@ use super::faults::{Active, Direction, Lasting, Peers, Port, Size};
 use crate::checkers::Violation;
 use crate::random::Random;
 use crate::sim::features::{Feature, Features};
-use crate::sim::harness::{Harness, TIMEOUT};
+use crate::sim::harness::Harness;
 use crate::sim::machine::Machine;
 use crate::sim::plan::Plan;
 use crate::sim::run::{await_ready, run_script};
@@ -22,6 +22,9 @@ use crate::sim::run::{await_ready, run_script};
 pub(super) const PROPERTY: &str = "L16 a half-broken queen";
 
 const MAX_GAP: Duration = Duration::from_secs(5);
+
+/// The clients' default. A timeout below [`MAX_GAP`] would hide a client that waits for the broken queen.
+const CLIENT_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Each single fault, the alarm that must name its queen, and whether a leader with it must be replaced.
 const TABLE: [(Lasting, &str, bool); 19] = [
@@ -118,7 +121,7 @@ impl<'a> Cluster<'a> {
             machine.start();
         }
         await_ready(harness, plan).await?;
-        let client = harness.client(&harness.queen_ids(), TIMEOUT);
+        let client = harness.client(&harness.queen_ids(), CLIENT_TIMEOUT);
         let node = |forager: &str| json!({"tool": "endless", "retries": 0, "pin": forager});
         let graph = json!({"id": "guarded", "nodes": {"a": node("forager-1"), "b": node("forager-2")}});
         client.submit(graph.to_string(), "application/json").await?;
@@ -143,11 +146,11 @@ impl<'a> Cluster<'a> {
             let (id, forager) = (format!("task-{}", self.submitted), format!("forager-{}", 1 + self.submitted % 2));
             let graph = json!({"id": id, "nodes": {"n": {"tool": "echo", "args": "x".repeat(2_000), "pin": forager}}});
             let complete = async {
-                sleep(Duration::from_millis(300)).await;
                 while self.client.submit(graph.to_string(), "application/json").await.is_err() {}
                 while !self.read(&format!("/v1/graphs/{id}")).await.is_ok_and(|graph| graph["state"] == "succeeded") {
                     sleep(Duration::from_millis(50)).await;
                 }
+                sleep(Duration::from_millis(300)).await; // last, so that a request begins together with the fault
             };
             tokio::time::timeout(MAX_GAP, complete)
                 .await

@@ -141,7 +141,10 @@ impl<'a> Search<'a> {
                     if let Some(answer) = self.final_response(server, sent_at, result) {
                         return Some((answer, server));
                     }
-                    failed.push_back(server);
+                    // A wrong CA is reported when the round ends, which slow handshakes that overlap would prevent.
+                    if self.untrusted.is_none() || transport.has_answered() {
+                        failed.push_back(server);
+                    }
                     if waiting.len() > 0 {
                         send_next_at = Instant::now();
                     }

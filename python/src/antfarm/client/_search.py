@@ -76,7 +76,8 @@ class Search:
                 server, sent_at = in_flight.pop(future)
                 if response := self._final(future.result, sent_at):
                     return response
-                failed.append(server)
+                if not self._untrusted or self._transport.has_responded:  # the end of the round reports a wrong CA
+                    failed.append(server)
             if failed and not (done or waiting):
                 waiting.append(failed.pop(0))
         self._may_have_arrived |= bool(in_flight)

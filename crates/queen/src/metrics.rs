@@ -17,8 +17,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use antfarm_model::{CostClass, Epoch, Series, WallTime};
-use antfarm_replication::ElectionCause;
 use antfarm_replication::health::Flaw;
+use antfarm_replication::{ElectionCause, Leadership};
 use antfarm_scheduler::{Ending, InstanceState, RejectReason, RunOutcome, RunRecord, SkipReason};
 use antfarm_store::Usage;
 use axum::http::StatusCode;
@@ -286,9 +286,11 @@ impl Metrics {
     pub(crate) fn render(&self, shared: &Shared, state_bytes: usize) -> String {
         let status = shared.replica.status();
         let epoch = shared.replica.read(|state| state.epoch(status.term));
+        // A stuck leader task never records that it stepped down, and a hung disk keeps the term from rising.
+        let leads = self.leads(epoch) && matches!(*shared.replica.leadership().borrow(), Leadership::Leading { .. });
         let mut page = Page::new(&self.0.registry);
         let help = "1 if a quorum confirmed this queen as leader, otherwise 0.";
-        page.gauge("antfarm_is_leader", help, u64::from(self.leads(epoch)));
+        page.gauge("antfarm_is_leader", help, u64::from(leads));
         page.gauge("antfarm_state_bytes", "Memory used by the replicated state, in bytes.", state_bytes);
         gauges::add(&mut page, shared, &status);
         let help = "Time without a message from the leader after which this queen reports it as failed.";
@@ -300,7 +302,7 @@ impl Metrics {
         shared.replica.read(|state| schedules::add(&mut page, state, WallTime(shared.env.wall_ms())));
         shared.replica.read(|state| drills::add(&mut page, state, WallTime(shared.env.wall_ms())));
         shared.replica.read(|state| resources::add(&mut page, state));
-        workers::add(&mut page, &shared.sessions.presence.announcements(|_| self.leads(epoch)));
+        workers::add(&mut page, &shared.sessions.presence.announcements(|_| leads));
         page.encode(epoch)
     }
 }

@@ -81,3 +81,19 @@ async fn http_errors_are_counted_by_status_except_for_readiness_probes() {
     assert!(!is_ready(&cluster, 1).await);
     assert_eq!(metric(&cluster, 1, &unavailable).await, before);
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_replaced_leader_with_a_stuck_task_and_a_hung_disk_stops_reporting_that_it_leads() {
+    let cluster = Cluster::of(3, &[]).await;
+    cluster.submit("g").await;
+    let leader = cluster.leader().await;
+    assert_eq!(metric(&cluster, leader, "antfarm_is_leader").await, Some(1));
+    cluster.engine(leader).hold(true);
+    tokio::spawn(cluster.queen(leader).stall_leader_task());
+    sleep(Duration::from_secs(10)).await;
+    let mut leaders = Vec::new();
+    for queen in 1..=3 {
+        leaders.extend((metric(&cluster, queen, "antfarm_is_leader").await == Some(1)).then_some(queen));
+    }
+    assert!(leaders.len() == 1 && leaders != [leader], "{leaders:?} after {leader}");
+}

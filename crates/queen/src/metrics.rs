@@ -17,8 +17,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use antfarm_model::{CostClass, Epoch, Series, WallTime};
+use antfarm_replication::ElectionCause;
 use antfarm_replication::health::Flaw;
-use antfarm_replication::{ElectionCause, Leadership};
 use antfarm_scheduler::{Ending, InstanceState, RejectReason, RunOutcome, RunRecord, SkipReason};
 use antfarm_store::Usage;
 use axum::http::StatusCode;
@@ -287,7 +287,7 @@ impl Metrics {
         let status = shared.replica.status();
         let epoch = shared.replica.read(|state| state.epoch(status.term));
         // A stuck leader task never records that it stepped down, and a hung disk keeps the term from rising.
-        let leads = self.leads(epoch) && matches!(*shared.replica.leadership().borrow(), Leadership::Leading { .. });
+        let leads = self.leads(epoch) && shared.is_presumed_leader();
         let mut page = Page::new(&self.0.registry);
         let help = "1 if a quorum confirmed this queen as leader, otherwise 0.";
         page.gauge("antfarm_is_leader", help, u64::from(leads));

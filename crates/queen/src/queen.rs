@@ -8,9 +8,7 @@ use antfarm_api::FaultKind;
 use antfarm_api::views::Alarm;
 use antfarm_env::{Env, Net};
 use antfarm_model::{FeatureLevel, MemberId};
-use antfarm_replication::{
-    AsyncRuntime, Failure, Leadership, QueueLength, Redundancy, Replica, ReplicaStatus, Waiting,
-};
+use antfarm_replication::{AsyncRuntime, Failure, QueueLength, Redundancy, Replica, ReplicaStatus, Waiting};
 use antfarm_scheduler::{Command, State};
 use antfarm_storage::{Disk, LogEngine, Reserve, SnapshotFiles, StorageError};
 use antfarm_tls::{LoadError, Tls};
@@ -222,7 +220,7 @@ impl QueenHandle {
 
     /// Whether this queen believes that it is the leader. The answer is not confirmed with a quorum.
     pub fn leads(&self) -> bool {
-        matches!(*self.shared.replica.leadership().borrow(), Leadership::Leading { .. })
+        self.shared.is_presumed_leader()
     }
 
     /// The status of this queen's Raft replica.

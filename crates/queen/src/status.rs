@@ -15,6 +15,11 @@ use crate::shared::Shared;
 const MAX_SILENCE: Duration = Duration::from_secs(2);
 
 impl Shared {
+    /// Whether the replica takes itself for the leader. No quorum need have confirmed that.
+    pub(crate) fn is_presumed_leader(&self) -> bool {
+        matches!(*self.replica.leadership().borrow(), Leadership::Leading { .. })
+    }
+
     /// The leader's id, if this queen has had recent contact with the leader or is itself a leader with a quorum.
     pub(crate) fn confirmed_leader(&self, status: &ReplicaStatus) -> Option<MemberId> {
         status.leader.filter(|leader| {
@@ -25,7 +30,7 @@ impl Shared {
     /// Whether this queen leads and has not lost its quorum.
     pub(crate) fn may_commit(&self) -> bool {
         let replica = &self.replica;
-        let leads = matches!(*replica.leadership().borrow(), Leadership::Leading { .. });
+        let leads = self.is_presumed_leader();
         leads && !replica.has_lost_quorum()
     }
 

@@ -44,7 +44,7 @@ impl Overdue {
         let has_joined = shared.replica.applied().borrow().0 > 0;
         let is_late = age.map_or(is_due && has_joined, |age| age.0 > MAX_INTERVALS * every.0);
         // Only the leader's `backup.keep` applies.
-        let kept = shared.published_liveness().map(|_| shared.replica.read(|state| state.backups().kept.len()));
+        let kept = shared.published_wall().map(|_| shared.replica.read(|state| state.backups().kept.len()));
         let piled_up = kept.filter(|kept| !is_late && *kept > shared.options.backups_kept() as usize + MAX_EXCESS);
         (is_late || piled_up.is_some()).then(|| Self {
             observed_for: before.map_or(Duration::ZERO, |before| before + interval),

@@ -56,7 +56,7 @@ impl LostData {
         // A stray forager must not take a cluster that is in use out of service. Only a leader that schedules is sure to
         // see that use in its state: any other queen may be new, or still be replaying its log.
         let is_refused = self.is_refused || shared.alarms.is_refused();
-        if is_refused && shared.published_liveness().is_some() && shared.replica.read(State::is_unused) {
+        if is_refused && shared.published_wall().is_some() && shared.replica.read(State::is_unused) {
             shared.replica.require_acceptance();
         }
         self.needs_acceptance = shared.replica.health().acceptance() == Acceptance::Needed;

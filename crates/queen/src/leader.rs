@@ -48,6 +48,7 @@ mod liveness;
 mod outages;
 mod outbox;
 mod planner;
+mod postponed_losses;
 mod previous_lease;
 mod proposals;
 mod quorum_check;

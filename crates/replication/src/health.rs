@@ -77,6 +77,8 @@ pub struct Assessment {
     pub leader_change: Option<String>,
     /// Whether this member's data is bad, and a healthy majority would repair the member if it set that data aside.
     pub should_repair: bool,
+    /// Whether the leader will be replaced if its present flaws last.
+    pub expects_handover: bool,
 }
 
 /// What one member can do.

@@ -8,6 +8,7 @@ use antfarm_scheduler::{Budget, Command, Forager, InFlight, Liveness, Now, State
 
 use super::context::Context;
 use super::lease::revoke_for;
+use super::postponed_losses::PostponedLosses;
 use super::proposals::{Item, Origin};
 use super::sessions::ActiveSessions;
 
@@ -24,11 +25,18 @@ pub(super) struct Planner {
     sweep: bool,
     /// When a rate limit next allows an assignment.
     permit_at: Option<Elapsed>,
+    losses: PostponedLosses,
 }
 
 impl Planner {
     pub(super) fn new() -> Self {
-        Self { in_flight: InFlight::default(), dirty: true, sweep: true, permit_at: None }
+        Self {
+            in_flight: InFlight::default(),
+            dirty: true,
+            sweep: true,
+            permit_at: None,
+            losses: PostponedLosses::default(),
+        }
     }
 
     pub(super) fn in_flight(&self) -> &InFlight {
@@ -107,6 +115,11 @@ impl Planner {
             let since = context.clock.monotonic().saturating_sub(policy.heartbeat.to_std() * 3 / 2);
             let present = LazyCell::new(|| context.shared.sessions.presence.seen_since(since));
             let is_connected = |forager: &Forager| present.contains(&(forager.name.clone(), forager.process));
+            // A predecessor's silence mark can have run out before a live forager has registered with this leader.
+            let is_new = now.elapsed.since(liveness.since) < policy.heartbeat;
+            let expects_handover = LazyCell::new(|| context.shared.replica.health().assessment().expects_handover);
+            let may_be_alive = |no| *expects_handover || (is_new && state.forager(no).is_some_and(is_connected));
+            self.losses.filter(&mut commands, now.elapsed, policy.lease_ttl, may_be_alive);
             commands.extend(mark_silent(state, &self.in_flight, now, liveness, &policy, is_connected));
             (!commands.is_empty() || must_commit_clock(context, state, now))
                 .then_some(Item { commands, origin: Origin::Planner })

@@ -115,6 +115,11 @@ impl Judge {
         lasting.map(|((_, flaw), _)| *flaw).collect()
     }
 
+    /// Whether a voter is better than the leader at the moment, however briefly it has been.
+    pub(super) fn knows_better_voter(&self) -> bool {
+        !self.advantages.is_empty()
+    }
+
     pub(super) fn latest_replacement(&self) -> Option<Replacement> {
         self.replacements.values().next_back().copied()
     }

@@ -183,7 +183,8 @@ impl Monitor {
         }
         let leader_change = status.leader.and_then(|leader| Some(evidence.report(leader)?.leads.clone()?.1));
         let should_repair = self.repairable_for >= REPAIR_AFTER;
-        state.assessment = Assessment { members: members.collect(), replacement, leader_change, should_repair };
+        let (members, expects_handover) = (members.collect(), self.judge.knows_better_voter());
+        state.assessment = Assessment { members, replacement, leader_change, should_repair, expects_handover };
     }
 
     /// Starts a transfer to the fittest successor. If the successor cannot receive the last entries, the transfer still

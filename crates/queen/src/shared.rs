@@ -63,12 +63,14 @@ impl Shared {
 
     /// The latest forager liveness that the leader task published, with the time of publication. `None` on a follower.
     pub(crate) fn published_liveness(&self) -> Option<(Liveness, Now)> {
-        self.liveness.read().unwrap_or_else(PoisonError::into_inner).clone()
+        self.liveness.read().unwrap_or_else(PoisonError::into_inner).clone().filter(|_| self.is_presumed_leader())
     }
 
     /// The wall time of that publication, without a copy of every forager's liveness.
     pub(crate) fn published_wall(&self) -> Option<WallTime> {
-        self.liveness.read().unwrap_or_else(PoisonError::into_inner).as_ref().map(|(_, now)| now.wall)
+        let wall = self.liveness.read().unwrap_or_else(PoisonError::into_inner).as_ref().map(|(_, now)| now.wall);
+        // A leader task that is stuck does not withdraw its publication.
+        wall.filter(|_| self.is_presumed_leader())
     }
 
     /// The cluster's time, which one wrong clock does not change. A follower estimates it from the members' clocks.

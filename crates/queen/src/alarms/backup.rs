@@ -61,7 +61,11 @@ pub(super) fn backup_overdue(observed: &Observations) -> Vec<Alarm> {
     let alarm = |Overdue { age, every, piled_up, is_upgraded, error, .. }: &Overdue| {
         if let Some(kept) = piled_up {
             let cause = error.as_deref().unwrap_or("none is deleted until a second queen confirms a new one");
-            return warning(AlarmName::BackupOverdue, None, format!("{kept} backups exceed backup.keep; {cause}"));
+            return warning(
+                AlarmName::BackupOverdue,
+                None,
+                format!("the store has {kept} backups, which is more than backup.keep; {cause}"),
+            );
         }
         let finding = match age {
             Some(age) => format!("the newest backup is {} old", Span::from_secs(age.0 / 1_000)),

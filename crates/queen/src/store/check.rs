@@ -58,7 +58,7 @@ pub(crate) async fn run(shared: Shared) {
         let is_in_doubt =
             latest.marker != latest.verified() || shared.replica.health().fails_elsewhere(health::Check::Store);
         let is_urgent = is_transferring || latest.status == StoreStatus::Unreachable || is_in_doubt;
-        let usual = if shared.metrics.is_leading() { LEADER_INTERVAL } else { IDLE_INTERVAL };
+        let usual = if shared.is_presumed_leader() { LEADER_INTERVAL } else { IDLE_INTERVAL };
         let interval = if is_urgent { SHORT_INTERVAL } else { usual };
         if checked_at.is_none_or(|at| at + interval <= shared.env.monotonic())
             || latest.marker != shared.replica.read(State::store_marker)

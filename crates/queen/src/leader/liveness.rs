@@ -50,6 +50,8 @@ impl LivenessTracker {
     }
 
     pub(super) fn disconnected(&mut self, forager: ForagerNo, now: Elapsed) {
+        // The failure detector must not take a pause for the drain that announces a reload.
+        self.resume(forager);
         if let Some(contact) = self.liveness.contacts.get_mut(&forager) {
             contact.broken_at.get_or_insert(now);
         }

@@ -39,7 +39,8 @@ fn verdict(state: &State, forager: &Forager, now: Elapsed, liveness: &Liveness, 
     }
     let contact = liveness.contact(forager);
     if is_missing(contact, heard_at, now, policy) {
-        return (!forager.suspect).then_some(Command::Suspect { forager: no, incarnation });
+        let is_expected = forager.open_count() > 0 && contact.is_some_and(may_be_reloading);
+        return (!forager.suspect && !is_expected).then_some(Command::Suspect { forager: no, incarnation });
     }
     let is_doubted = forager.suspect || state.silent_since(no).is_some();
     (is_doubted && liveness.is_connected(forager) && !state.is_forager_revoked(forager.name.as_str()))
@@ -52,6 +53,12 @@ fn is_missing(contact: Option<&Contact>, heard_at: Elapsed, now: Elapsed, policy
     let broken_at = contact.and_then(|contact| contact.broken_at);
     broken_at.is_some_and(|broken_at| now.since(broken_at) > policy.heartbeat)
         || now.since(heard_at).0 > policy.heartbeat.0.saturating_mul(MISSED_HEARTBEATS)
+}
+
+/// A reload announces a drain and then closes the connection, while the programs keep running. A drain that is complete
+/// leaves no attempt open.
+fn may_be_reloading(contact: &Contact) -> bool {
+    contact.draining && contact.broken_at.is_some()
 }
 
 /// The longest expired disconnect grace among a lost forager's attempts; zero if all of them have already been closed.

@@ -67,6 +67,22 @@ fn a_new_leader_waits_a_full_lease_after_its_election_before_declaring_a_forager
 }
 
 #[test]
+fn a_forager_that_announces_its_exit_keeps_a_pure_attempt_until_it_is_lost() {
+    let (mut cluster, one, two) = cluster(EffectClass::Pure);
+    let contact = cluster.liveness.contacts.get_mut(&one).expect("it is connected");
+    (contact.draining, contact.broken_at) = (true, Some(contact.heard_at));
+    assert_eq!(silence(&mut cluster, two, Span(10_100)), Vec::<String>::new());
+    assert_eq!(silence(&mut cluster, two, Span(1)), ["lose", "g/a to two"]);
+}
+
+#[test]
+fn a_draining_forager_that_falls_silent_on_an_open_connection_is_suspect() {
+    let (mut cluster, one, two) = cluster(EffectClass::Pure);
+    cluster.liveness.contacts.get_mut(&one).expect("it is connected").draining = true;
+    assert_eq!(silence(&mut cluster, two, Span(3_001)), ["suspect", "g/a to two"]);
+}
+
+#[test]
 fn a_suspect_forager_is_no_longer_suspect_after_its_next_heartbeat() {
     let (mut cluster, one, two) = cluster(EffectClass::Guarded);
     assert_eq!(silence(&mut cluster, two, Span(3_001)), ["suspect"]);

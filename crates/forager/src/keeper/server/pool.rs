@@ -2,7 +2,6 @@
 //!
 //! All times are on the boot-time clock.
 
-mod crashes;
 mod report;
 mod room;
 mod worker;
@@ -21,7 +20,6 @@ use super::supervisor::WorkerEvent;
 use crate::attempt::{ExitReport, Start, StartOptions, StopCause, WorkerLimits};
 use crate::keeper::Deadlines;
 use crate::process::ProcessMark;
-use crashes::Crashes;
 pub(super) use report::Reported;
 use room::Room;
 use worker::Worker;
@@ -34,7 +32,6 @@ pub(super) struct Pool {
     workers: BTreeMap<AttemptRef, Worker>,
     /// At most one entry for each of the keeper's attempts, with the time of its arrival.
     waiting: VecDeque<(Waiting, Duration)>,
-    crashes: Crashes,
     /// How many workers were started, and how many of them crashed at their start.
     started: u64,
     crashed: u64,
@@ -125,15 +122,11 @@ impl Pool {
             }
             WorkerEvent::Replied(report) => {
                 let worker = self.workers.get_mut(&name)?;
-                self.crashes.forget(&worker.kind);
                 Some((worker.finish(self.limits.max_attempts, now)?, report))
             }
             WorkerEvent::Exited { report, crashed } => {
                 let call = self.workers.remove(&name)?.into_call()?;
-                if crashed {
-                    self.crashed += 1;
-                    self.crashes.record(&call.kind, now);
-                }
+                self.crashed += u64::from(crashed);
                 let Some(report) = report else {
                     self.waiting.push_front((Waiting::Call(call), now));
                     return None;
@@ -184,10 +177,7 @@ impl Pool {
                 {
                     actions.push(Action::StartProgram(program));
                 }
-                Waiting::Call(first)
-                    if self.crashes.allows(&first.kind, now)
-                        && room.make_for_worker(&mut self.workers, &first.kind, since) =>
-                {
+                Waiting::Call(first) if room.make_for_worker(&mut self.workers, &first.kind, since) => {
                     let (worker, inbox) = Worker::new(&first, lease, now);
                     let stopper = worker.stopper.clone();
                     self.workers.insert(first.attempt, worker);

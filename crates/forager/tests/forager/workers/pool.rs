@@ -1,7 +1,6 @@
 //! When workers start, are reused and retire.
 
 use std::num::NonZeroU64;
-use std::time::{Duration, Instant};
 
 use antfarm_model::Span;
 
@@ -32,8 +31,8 @@ async fn a_worker_retires_after_its_attempts_or_its_idle_time() {
 }
 
 #[tokio::test]
-async fn a_crash_at_start_is_not_a_start_of_the_attempt_and_delays_the_next_worker() {
-    let (mut farm, began) = (Farm::start().await, Instant::now());
+async fn a_crash_at_start_is_not_a_start_of_the_attempt() {
+    let mut farm = Farm::start().await;
     for (start, cause) in [
         ("echo no model; exit 3", "exited with status 3 before it was ready for a request: no model"),
         ("echo {} >&4", "broke the protocol"),
@@ -44,7 +43,6 @@ async fn a_crash_at_start_is_not_a_start_of_the_attempt_and_delays_the_next_work
     }
     farm.write("start.sh", "");
     farm.worker("t", Irrevocable).await;
-    assert!(began.elapsed() >= Duration::from_millis(100 + 200 + 400));
 }
 
 #[tokio::test]

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use antfarm_protocol::{WaitingAttempt, WorkerReport, WorkerWait};
 
-use super::{Pool, Waiting};
+use super::Pool;
 
 /// The minimum interval between reports.
 const REPORT_INTERVAL: Duration = Duration::from_secs(1);
@@ -19,14 +19,14 @@ pub(in crate::keeper::server) struct Reported {
 impl Reported {
     /// Returns a new report if one is due and the pool has changed.
     pub(in crate::keeper::server) fn update(&mut self, pool: &Pool, now: Duration) -> Option<WorkerReport> {
-        let report = (now >= self.next_at).then(|| pool.report(now)).filter(|report| *report != self.report)?;
+        let report = (now >= self.next_at).then(|| pool.report()).filter(|report| *report != self.report)?;
         *self = Self { report: report.clone(), next_at: now + REPORT_INTERVAL };
         Some(report)
     }
 }
 
 impl Pool {
-    fn report(&self, now: Duration) -> WorkerReport {
+    fn report(&self) -> WorkerReport {
         let mut report = WorkerReport { started: self.started, crashed: self.crashed, ..WorkerReport::default() };
         for worker in self.workers.values() {
             match worker.attempt() {
@@ -38,11 +38,8 @@ impl Pool {
                 None => report.idle += 1,
             }
         }
-        report.waiting.extend(self.waiting.iter().map(|(waiting, _)| {
-            let backs_off = matches!(waiting, Waiting::Call(call) if !self.crashes.allows(&call.kind, now));
-            let cause = if backs_off { WorkerWait::Backoff } else { WorkerWait::Room };
-            WaitingAttempt { attempt: waiting.attempt(), cause }
-        }));
+        let waiting = self.waiting.iter().map(|(waiting, _)| waiting.attempt());
+        report.waiting.extend(waiting.map(|attempt| WaitingAttempt { attempt, cause: WorkerWait::Room }));
         report.waiting.truncate(WorkerReport::MAX_WAITING);
         report
     }

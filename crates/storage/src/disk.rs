@@ -12,8 +12,8 @@ use std::path::Path;
 
 use crate::StorageError;
 
-pub(crate) use atomic_write::folder_of;
 pub use atomic_write::write_atomically;
+pub(crate) use atomic_write::{folder_of, temporary_path};
 pub use folder_lock::DataFolderLock;
 #[cfg(test)]
 pub(crate) use hooked::HookedDisk;
@@ -135,6 +135,13 @@ pub trait DiskFile: Send + Sync {
 
     /// Makes the content and the file length durable.
     fn sync(&self) -> Result<(), StorageError>;
+
+    /// Allocates disk space for later writes to a range, without changing the file's length or content. Does nothing
+    /// on a disk that cannot do so.
+    #[doc(hidden)]
+    fn preallocate(&self, _offset: u64, _bytes: u64) -> Result<(), StorageError> {
+        Ok(())
+    }
 
     /// Fails with "not found" unless the path that was opened still leads to this file.
     #[doc(hidden)]

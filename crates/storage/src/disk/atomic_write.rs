@@ -23,7 +23,7 @@ pub(crate) fn folder_of(path: &Path) -> &Path {
     }
 }
 
-fn temporary_path(path: &Path) -> PathBuf {
+pub(crate) fn temporary_path(path: &Path) -> PathBuf {
     let mut name = path.as_os_str().to_owned();
     name.push(".part");
     PathBuf::from(name)

@@ -268,6 +268,13 @@ impl DiskWriter for MemoryFile {
 }
 
 impl DiskFile for MemoryFile {
+    fn preallocate(&self, _offset: u64, bytes: u64) -> Result<(), StorageError> {
+        if self.disk.tree().space.is_some_and(|space| space.free_bytes < bytes) {
+            return Err(StorageError::io(&self.path, "allocating", Error::from(ErrorKind::StorageFull)));
+        }
+        Ok(())
+    }
+
     fn read_at(&self, offset: u64, buffer: &mut [u8]) -> Result<usize, StorageError> {
         self.with("reading", |content| content.read_at(place(offset), buffer))
     }

@@ -6,7 +6,7 @@ use std::os::unix::fs::{FileExt, MetadataExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 
 use rustix::fs::{Advice, FallocateFlags, fadvise, fallocate, statvfs};
-use rustix::io::Errno;
+use rustix::io::{Errno, retry_on_intr};
 
 use crate::StorageError;
 use crate::disk::atomic_write::folder_of;
@@ -170,6 +170,14 @@ impl DiskFile for SystemFile {
 
     fn sync(&self) -> Result<(), StorageError> {
         self.file.sync_data().map_err(|error| StorageError::io(&self.path, "syncing", error))
+    }
+
+    fn preallocate(&self, offset: u64, bytes: u64) -> Result<(), StorageError> {
+        match retry_on_intr(|| fallocate(&self.file, FallocateFlags::KEEP_SIZE, offset, bytes)) {
+            // The last two come from system call filters.
+            Ok(()) | Err(Errno::OPNOTSUPP | Errno::INVAL | Errno::NOSYS | Errno::PERM) => Ok(()),
+            Err(error) => Err(StorageError::io(&self.path, "allocating", error.into())),
+        }
     }
 
     fn check_linked(&self) -> Result<(), StorageError> {

@@ -15,6 +15,8 @@ mod tcp;
 pub mod tunnel;
 
 pub use env::{Env, Environment, Task, Work};
+#[doc(hidden)]
+pub use memory_limit::cgroup_memory_limit;
 pub use net::{ByteStream, Handshake, Listener, Net, Network, Stream};
 pub use peer::{Identity, Peer};
 pub use system::{SystemClocks, SystemEnvironment};

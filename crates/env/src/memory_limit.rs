@@ -6,8 +6,16 @@ use rustix::process::{Resource, getrlimit};
 
 /// The lowest of physical memory, the cgroup limits, `RLIMIT_DATA` and `RLIMIT_AS`, in bytes.
 pub(crate) fn current() -> Option<u64> {
-    let read = |path: &Path| std::fs::read(path).ok().map(|bytes| String::from_utf8_lossy(&bytes).into_owned());
-    lowest(&read, getrlimit(Resource::Data).current, getrlimit(Resource::As).current)
+    lowest(&read_file, getrlimit(Resource::Data).current, getrlimit(Resource::As).current)
+}
+
+/// The limit in bytes that this process shares with the others in its cgroup, if that is below physical memory.
+pub fn cgroup_memory_limit() -> Option<u64> {
+    cgroup_limit(&read_file).filter(|limit| lowest(&read_file, None, None) == Some(*limit))
+}
+
+fn read_file(path: &Path) -> Option<String> {
+    std::fs::read(path).ok().map(|bytes| String::from_utf8_lossy(&bytes).into_owned())
 }
 
 type ReadFile<'a> = &'a dyn Fn(&Path) -> Option<String>;

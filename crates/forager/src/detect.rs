@@ -4,7 +4,7 @@ use std::fs;
 use std::io;
 use std::path::Path;
 
-use antfarm_env::Env;
+use antfarm_env::{Env, cgroup_memory_limit};
 use antfarm_model::{Enforcement, Name, Resource, Resources};
 use rustix::fs::{Access, access};
 use rustix::thread::sched_getaffinity;
@@ -25,6 +25,7 @@ impl ForagerOptions {
     #[doc(hidden)]
     pub fn fit_to_machine(&mut self, env: &Env, forager: &Name) -> io::Result<()> {
         self.resources = self.resources.over(&Capacity::detect(env));
+        self.shared_memory_limit = cgroup_memory_limit();
         self.cgroup = match self.enforcement {
             Some(Enforcement::Cgroup) => Some(Delegation::own(forager)?.enable()?),
             Some(Enforcement::None | Enforcement::Watch) => None,
@@ -35,6 +36,14 @@ impl ForagerOptions {
             }),
         };
         Ok(())
+    }
+
+    /// The bytes that the watch allows all programs together. A configured capacity may use a part of the reserve. In a
+    /// delegated cgroup, the kernel kills single programs, so none is needed.
+    pub(crate) fn memory_budget(&self) -> Option<u64> {
+        let limit = self.shared_memory_limit.filter(|_| self.enforcement_in_force() == Enforcement::Watch)?;
+        let capacity = self.resources.amounts().memory_bytes.filter(|bytes| *bytes < limit);
+        Some(without_reserve(limit).max(capacity.unwrap_or(0)))
     }
 }
 
@@ -134,6 +143,17 @@ mod tests {
     fn detected_memory_leaves_a_reserve_and_is_whole_mebibytes() {
         let left = [100, 512, 16_384, 100_000].map(|mib| without_reserve(mib * MIB + 7));
         assert_eq!(left, [50, 384, 14_745, 95_904].map(|mib| mib * MIB));
+    }
+
+    #[test]
+    fn the_memory_budget_follows_the_shared_limit_and_a_larger_capacity_below_it() {
+        let budget = |capacity_mib: u64, enforcement| {
+            let resources = Resources { memory_bytes: Some(capacity_mib * MIB), ..Resources::default() }.into();
+            let shared_memory_limit = Some(512 * MIB);
+            ForagerOptions { resources, enforcement, shared_memory_limit, ..ForagerOptions::default() }.memory_budget()
+        };
+        assert_eq!([100, 450, 512].map(|mib| budget(mib, None)), [384, 450, 384].map(|mib| Some(mib * MIB)));
+        assert_eq!(budget(100, Some(Enforcement::None)), None);
     }
 
     #[test]

@@ -29,7 +29,7 @@ use crate::session::{Event, SessionNo};
 use crate::status::Status;
 
 pub(crate) use attempt_logs::AttemptLogs;
-pub(crate) use attempts::{Attempts, Lease, Recorder};
+pub(crate) use attempts::{Attempts, DiskWatch, Lease, Recorder};
 pub(crate) use cluster::{Cluster, Identity};
 use file_exchange::FileExchange;
 use report_batch::ReportBatch;
@@ -163,15 +163,16 @@ impl EventLoop {
     fn end_iteration(&mut self) -> Result<(), StorageError> {
         let Self { env, cluster, attempts, logs, exchange, shutdown, .. } = self;
         attempts.enforce_lease();
+        let has_disk_changed = attempts.check_disk(cluster)?;
         attempts.fill_slots(cluster)?;
         attempts.adjust_prefetch(cluster)?;
         attempts.fill_pipeline(cluster)?;
         cluster.send_due_heartbeats(attempts.table());
         attempts.commit(cluster.identity())?;
         // `launch` may requeue an attempt that a hello earlier in this iteration listed as running. A new hello
-        // corrects that list.
-        if attempts.launch() {
-            cluster.send_hello_to_leader(attempts.table(), shutdown.is_draining());
+        // corrects that list. Only a hello shows the leader whether the forager takes work.
+        if attempts.launch() || has_disk_changed {
+            cluster.send_hello_to_leader(attempts.table(), refuses_work(shutdown, attempts));
         }
         logs.follow_cluster(cluster.bound_uid(), cluster.restore_base(), attempts.table());
         logs.release_ended();
@@ -208,7 +209,11 @@ impl EventLoop {
                     if let Some(longest) = self.attempts.longest_lease() {
                         self.cluster.sessions().reply(session, Extension::LongestLease(longest));
                     }
-                    self.cluster.send_hello(session, self.attempts.table(), self.shutdown.is_draining());
+                    self.cluster.send_hello(
+                        session,
+                        self.attempts.table(),
+                        refuses_work(&self.shutdown, &self.attempts),
+                    );
                 }
             }
             Event::Received { session, messages } => {
@@ -271,7 +276,7 @@ impl EventLoop {
         }
         // A leader that sends no incarnation has no record of this forager, even if it received an earlier hello.
         if welcome.incarnation.is_none() || !cluster.sessions().has_sent_state(session, epoch) {
-            cluster.send_state(session, attempts.table(), shutdown.is_draining());
+            cluster.send_state(session, attempts.table(), refuses_work(shutdown, attempts));
             attempts.resend_prefetch_offer();
         }
         if welcome.incarnation.is_some() {
@@ -396,6 +401,11 @@ impl EventLoop {
             changed
         });
     }
+}
+
+/// The `draining` flag of a hello. Unlike a shutdown, a full disk can end.
+fn refuses_work(shutdown: &Shutdown, attempts: &Attempts) -> bool {
+    shutdown.is_draining() || attempts.is_disk_full()
 }
 
 impl Inboxes {

@@ -175,6 +175,13 @@ impl Files {
         self.directories.remove(self.archives.take_unused(MAX_ARCHIVES));
     }
 
+    /// Starts removing the archives that no attempt needs, and returns the work that shrinks the cache.
+    pub(crate) fn free_space(&mut self) -> impl Future<Output = ()> + use<> {
+        self.directories.remove(self.archives.take_unused(0));
+        let cache = self.context.cache.clone();
+        async move { cache.trim().await }
+    }
+
     /// Removes the directory of a download that ended after its attempt, and may have written to it after its removal.
     pub(crate) fn remove_again(&mut self, attempt: &AttemptRef) {
         self.directories.reserve(*attempt);

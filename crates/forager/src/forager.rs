@@ -21,7 +21,7 @@ use crate::cgroup::AttemptGroup;
 use crate::config::{ForagerConfig, ForagerOptions, INSTALL_DIR, INSTALL_LABEL};
 use crate::error::{StartError, StopError};
 use crate::event_loop::{
-    AttemptLogs, Attempts, Cluster, EventLoop, Identity, Inboxes, Lease, Recorder, ShutdownRequest,
+    AttemptLogs, Attempts, Cluster, DiskWatch, EventLoop, Identity, Inboxes, Lease, Recorder, ShutdownRequest,
 };
 use crate::executor::{self, Tools};
 use crate::files::{self, FILES_DIR, Files};
@@ -133,6 +133,7 @@ impl Forager {
         let result_bytes = ResultLimit::new(Limits::default().result_bytes as usize);
         let logs = LogStore::open(&env, Arc::clone(&disk), &data, options.logs.retention(), attempt_events.clone());
         let install_dir = options.allow_install.then(|| offer_install(&mut config, &data)).transpose()?;
+        let recorder = (Recorder::new(journal, history), DiskWatch::new(Arc::clone(&disk), data.clone()));
         let mut keeper_context = keeper::Context {
             env: env.clone(),
             keeper_kind: host.keeper.clone(),
@@ -140,6 +141,7 @@ impl Forager {
             hides_credentials,
             cgroup: options.cgroup.clone(),
             worker_limits: options.workers.limits(config.slots, options.resources.amounts()),
+            memory_budget: options.memory_budget(),
             result_bytes: result_bytes.clone(),
             events: attempt_events.clone(),
         };
@@ -180,7 +182,7 @@ impl Forager {
             identity,
         );
         let logs = AttemptLogs::new(logs, keeper.clone());
-        let (runner, recorder) = (Runner::new(context, keeper, attempt_events), Recorder::new(journal, history));
+        let runner = Runner::new(context, keeper, attempt_events);
         let lease = Lease::inherited(lease, graces, Suspension::since(env.boot_time(), env.monotonic()));
         let attempts = Attempts::new(config, &options, tools, (runner, files), recorder, (lease, held), journaled);
         let event_loop = EventLoop::new(env.clone(), cluster, attempts, logs, status_out);

@@ -19,14 +19,20 @@ use antfarm_protocol::{
 use antfarm_storage::{Disk, JournalFile, StorageError};
 use serde::{Deserialize, Serialize};
 
-use crate::journal::JournalState;
+use crate::journal::{Compaction, JournalState};
 use crate::report::Report;
 
 /// How many ended attempts are kept in each of two lists: one for irrevocable attempts, and one for all others.
 const MAX_ENDED: usize = 16_384;
 
-/// The history file is not compacted until it reaches this size.
+/// The history file is not compacted until it reaches this size, except on a small disk.
 const COMPACT_AFTER_BYTES: u64 = 4 << 20;
+
+/// The disk space that is reserved for registrations.
+const BASE_RESERVE_BYTES: u64 = 64 << 10;
+
+/// The most that one attempt adds to the file, with its arguments and result escaped.
+const ATTEMPT_BYTES: u64 = 4 << 10;
 
 /// The maximum number of changes in one record of the history file.
 const CHANGES_PER_RECORD: usize = 512;
@@ -51,7 +57,7 @@ pub(crate) struct History {
     incarnation: Option<Incarnation>,
     unwritten: Vec<Change>,
     must_sync: bool,
-    live_bytes: u64,
+    compaction: Compaction,
 }
 
 /// A bounded list of the most recently ended attempts, oldest first.
@@ -81,8 +87,9 @@ impl History {
             opened => opened?,
         };
         let (attempts, irrevocable, others, unwritten) = Default::default();
+        let compaction = Compaction::new(disk.as_ref(), path, COMPACT_AFTER_BYTES);
         let mut history =
-            Self { file, attempts, irrevocable, others, incarnation: None, unwritten, must_sync: false, live_bytes: 0 };
+            Self { file, attempts, irrevocable, others, incarnation: None, unwritten, must_sync: false, compaction };
         let mut is_intact = !records.is_empty();
         for record in records {
             let changes: Option<Vec<Change>> = serde_json::from_slice(&record).ok();
@@ -92,10 +99,12 @@ impl History {
         // If the journal has a different registration, an older version that keeps no history has run meanwhile, so the
         // history has a gap.
         if !is_intact || history.incarnation != incarnation {
-            history.apply(Change::Since { irrevocable: now, others: now });
+            history.record(Change::Since { irrevocable: now, others: now });
+            history.unwritten.extend(incarnation.map(Change::Registered));
             history.incarnation = incarnation;
         }
         history.catch_up(journaled, now);
+        history.reserve(journaled.open.len())?;
         history.compact()?; // also drops unreadable records, which would be treated as a new gap at every start
         Ok(history)
     }
@@ -106,7 +115,7 @@ impl History {
             match journaled.reports.get(&attempt) {
                 Some(report) => self.ended(report, now),
                 None => {
-                    self.apply(Change::Ended(
+                    self.record(Change::Ended(
                         attempt,
                         PastEnd { at: now, outcome: PastOutcome::Unknown, result: None },
                     ));
@@ -114,8 +123,9 @@ impl History {
             }
         }
         for (&attempt, open) in &journaled.open {
-            let without_details = PastAttempt { attempt, effects: open.effects, start: None, end: None };
-            self.attempts.entry((attempt.fence, attempt)).or_insert(without_details);
+            if !self.attempts.contains_key(&(attempt.fence, attempt)) {
+                self.record(Change::Started(PastAttempt { attempt, effects: open.effects, start: None, end: None }));
+            }
         }
     }
 
@@ -162,6 +172,12 @@ impl History {
         self.record(change);
     }
 
+    /// Allocates disk space for the buffered changes, and for the start and end of this many attempts. Returns whether
+    /// the disk had room.
+    pub(crate) fn reserve(&mut self, attempts: usize) -> Result<bool, StorageError> {
+        self.file.reserve(BASE_RESERVE_BYTES + (attempts + self.unwritten.len()) as u64 * ATTEMPT_BYTES)
+    }
+
     /// Writes the buffered changes to the history file, and syncs or compacts the file if needed.
     pub(crate) fn commit(&mut self) -> Result<(), StorageError> {
         for changes in std::mem::take(&mut self.unwritten).chunks(CHANGES_PER_RECORD) {
@@ -170,7 +186,7 @@ impl History {
         if std::mem::take(&mut self.must_sync) {
             self.file.sync()?;
         }
-        if self.file.length() > COMPACT_AFTER_BYTES.max(2 * self.live_bytes) { self.compact() } else { Ok(()) }
+        if self.compaction.is_due(self.file.length()) { self.compact() } else { Ok(()) }
     }
 
     pub(crate) fn read(&self, HistoryRead { request, from, before, after }: HistoryRead) -> HistoryChunk {
@@ -243,9 +259,11 @@ impl History {
             .chain(self.incarnation.map(Change::Registered))
             .chain(attempts.cloned().map(Change::Started))
             .collect();
-        self.file.rewrite(changes.chunks(CHANGES_PER_RECORD).map(encode))?;
-        self.unwritten.clear();
-        self.live_bytes = self.file.length();
+        let is_done = self.file.rewrite_if_room(changes.chunks(CHANGES_PER_RECORD).map(encode))?;
+        self.compaction.record(self.file.length(), is_done);
+        if is_done {
+            self.unwritten.clear();
+        }
         Ok(())
     }
 }

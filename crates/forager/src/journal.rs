@@ -1,5 +1,6 @@
 //! The journal, which preserves the state of attempts across forager restarts.
 
+mod compaction;
 mod record;
 mod state;
 
@@ -8,6 +9,7 @@ use std::sync::Arc;
 
 use antfarm_storage::{Disk, JournalFile, StorageError};
 
+pub(crate) use compaction::Compaction;
 use record::MAX_REPORTS;
 pub(crate) use record::Record;
 #[cfg(test)]
@@ -17,7 +19,7 @@ pub(crate) use state::{JournalState, OpenAttempt, Registration};
 use crate::error::StartError;
 use crate::report::Report;
 
-/// The journal is not compacted until it reaches this size.
+/// The journal is not compacted until it reaches this size, except on a small disk.
 const COMPACT_AFTER_BYTES: u64 = 16 << 20;
 
 /// Buffered records are written before the end of the iteration once they exceed this size.
@@ -28,12 +30,14 @@ pub(crate) struct Journal {
     file: JournalFile,
     /// Reports that are not in `buffer` yet, so that adjacent ones share a record.
     reports: Vec<Report>,
+    /// The approximate size of `reports`.
+    report_bytes: usize,
     /// The number of reports buffered since the last write, whether or not they are in `buffer` yet.
     batch_reports: usize,
     buffer: Vec<u8>,
     must_sync: bool,
     unsynced: bool,
-    live_bytes: u64,
+    compaction: Compaction,
     /// Whether version 0.1.1 can read all records.
     is_released: bool,
 }
@@ -41,6 +45,7 @@ pub(crate) struct Journal {
 impl Journal {
     /// Opens the journal, and replays it into the state of the previous process.
     pub(crate) fn open(disk: Arc<dyn Disk>, path: &Path) -> Result<(Self, JournalState), StartError> {
+        let mut compaction = Compaction::new(disk.as_ref(), path, COMPACT_AFTER_BYTES);
         let (file, batches) = JournalFile::open(disk, path)?;
         let (mut journaled, mut is_released) = (JournalState::default(), true);
         for batch in &batches {
@@ -49,16 +54,17 @@ impl Journal {
                 journaled.apply(record).ok_or(StartError::JournalVersion)?;
             }
         }
-        let live_bytes = file.length();
+        compaction.record(file.length(), true);
         let (reports, buffer) = (Vec::new(), Vec::new());
         let journal = Self {
             file,
             reports,
+            report_bytes: 0,
             batch_reports: 0,
             buffer,
             must_sync: false,
             unsynced: false,
-            live_bytes,
+            compaction,
             is_released,
         };
         Ok((journal, journaled))
@@ -80,6 +86,7 @@ impl Journal {
 
     /// Buffers an attempt's final report. After the next commit it survives a process crash.
     pub(crate) fn append_report(&mut self, report: Report) -> Result<(), StorageError> {
+        self.report_bytes += report.size();
         self.reports.push(report);
         self.batch_reports += 1;
         if self.batch_reports >= MAX_REPORTS { self.write() } else { Ok(()) }
@@ -102,7 +109,7 @@ impl Journal {
 
     /// Whether the journal has reached the minimum size and doubled since it was opened or last compacted.
     pub(crate) fn wants_compaction(&self) -> bool {
-        self.file.length() > COMPACT_AFTER_BYTES.max(2 * self.live_bytes)
+        self.compaction.is_due(self.file.length())
     }
 
     /// Whether version 0.1.1 can read the journal. A report with outputs follows other records that it cannot read.
@@ -110,13 +117,18 @@ impl Journal {
         self.is_released
     }
 
-    /// Durably replaces the journal's contents with these records.
+    /// Allocates disk space for the buffered records and `bytes` more. Returns whether the disk had room.
+    pub(crate) fn reserve(&mut self, bytes: u64) -> Result<bool, StorageError> {
+        self.file.reserve(bytes + (self.buffer.len() + self.report_bytes) as u64)
+    }
+
+    /// Durably replaces the journal's contents with these records, if the disk has room for them.
     pub(crate) fn compact(&mut self, records: impl Iterator<Item = Record>) -> Result<(), StorageError> {
         let mut batches = Vec::new();
         let mut batch = Vec::new();
-        self.is_released = true;
+        let mut is_released = true;
         for record in records {
-            self.is_released &= record.is_released();
+            is_released &= record.is_released();
             record::encode(&record, &mut batch);
             if batch.len() > BUFFER_BYTES {
                 batches.push(std::mem::take(&mut batch));
@@ -124,14 +136,17 @@ impl Journal {
         }
         batches.push(batch);
         batches.retain(|batch| !batch.is_empty());
-        self.file.rewrite(batches)?;
-        self.live_bytes = self.file.length();
-        self.unsynced = false;
+        let is_done = self.file.rewrite_if_room(batches)?;
+        self.compaction.record(self.file.length(), is_done);
+        if is_done {
+            (self.is_released, self.unsynced) = (is_released, false);
+        }
         Ok(())
     }
 
     fn encode_reports(&mut self) {
         if !self.reports.is_empty() {
+            self.report_bytes = 0;
             record::encode(&Record::Ended(std::mem::take(&mut self.reports)), &mut self.buffer);
         }
     }

@@ -15,7 +15,7 @@ pub(crate) struct KeeperLevel(u16);
 impl KeeperLevel {
     /// The level of 0.1.0, which does not negotiate a level.
     pub(crate) const FIRST: Self = Self(1);
-    pub(crate) const LATEST: Self = Self(5);
+    pub(crate) const LATEST: Self = Self(6);
 
     /// The level to use with a forager that offered `offer`. A missing or invalid offer means level 1.
     pub(crate) fn negotiate(offer: Option<&str>) -> Self {
@@ -63,6 +63,11 @@ impl KeeperLevel {
         self.0 >= 5
     }
 
+    /// Whether the keeper kills programs that exhaust the memory or the disk that they share.
+    pub(crate) fn watches_shared_resources(self) -> bool {
+        self.0 >= 6
+    }
+
     /// Whether the keeper can start a program with non-default options, given this value of `on_masked`.
     pub(crate) fn supports_options(self, on_masked: OnMasked) -> bool {
         match on_masked {
@@ -90,7 +95,7 @@ mod tests {
     #[test]
     fn negotiation_picks_the_lower_keeper_level_and_treats_a_missing_or_invalid_offer_as_level_1() {
         let offers = [None, Some("x"), Some("0"), Some("2"), Some("3"), Some("9")];
-        assert_eq!(offers.map(|offer| KeeperLevel::negotiate(offer).0), [1, 1, 1, 2, 3, 5]);
+        assert_eq!(offers.map(|offer| KeeperLevel::negotiate(offer).0), [1, 1, 1, 2, 3, 6]);
     }
 
     #[test]

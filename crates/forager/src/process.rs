@@ -23,11 +23,11 @@ pub(crate) use pinned::PinnedProcess;
 #[cfg(test)]
 pub(crate) use pinned::is_running;
 pub(crate) use proc_files::{
-    boot_id, lease_sentry_mark, listed_children, load_average_percent, sentry_grace_ms, sentry_mark,
+    boot_id, is_mentioned, lease_sentry_mark, listed_children, load_average_percent, sentry_grace_ms, sentry_mark,
 };
 pub(crate) use requirements::check_requirements;
 pub(crate) use search::{Search, sum_all};
-pub(crate) use tree::{children, kill_descendants};
+pub(crate) use tree::{children, descendants, kill_descendants};
 pub(crate) use worker_tree::WorkerTree;
 
 /// The environment variable that identifies a sentry. Programs do not inherit it.

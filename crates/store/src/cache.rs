@@ -70,6 +70,12 @@ impl Cache {
         self.0.env.blocking(move || slot.write(&archive)).await;
     }
 
+    /// Evicts files if other writers have taken the space that the cache leaves free.
+    #[doc(hidden)]
+    pub async fn trim(&self) {
+        self.prepare(Space::default(), BTreeMap::new()).await;
+    }
+
     /// Evicts files until the file system has room for a download's `inputs`. Returns whether its `blocks`, each with
     /// its size, fit into the cache as well.
     pub(crate) async fn prepare(&self, inputs: Space, blocks: BTreeMap<Name, u64>) -> bool {

@@ -1,4 +1,4 @@
-//! Logs and the cache leave space and inodes for the forager and its programs.
+//! A forager and its programs share the space and inodes of a small volume.
 
 use std::fs::File;
 use std::path::{Path, PathBuf};
@@ -9,6 +9,7 @@ use serde_json::json;
 
 use super::stored_logs::{ONCE, with_store};
 use crate::support::fixtures::{GRAPH_TIMEOUT, array, single};
+use crate::support::output::wait_for_output;
 
 /// An environment variable that is set when the test is rerun in its own mount namespace.
 const UNSHARED: &str = "ANTFARM_TEST_UNSHARED";
@@ -65,6 +66,40 @@ fn the_cache_gives_way_to_an_input_that_fits_on_the_volume_only_once() {
         cluster.submit(&json!({"id": size, "nodes": nodes}));
         cluster.wait_for_success(size, GRAPH_TIMEOUT);
     }
+}
+
+#[test]
+#[ignore = "needs root, unshare and mount"]
+fn a_full_volume_fails_only_the_attempt_that_filled_it() {
+    if std::env::var_os(UNSHARED).is_none() {
+        return rerun_unshared();
+    }
+    let cluster = Cluster::spec().foragers(1).slots(2).forager_settings("allow_shell = true").start();
+    let forager = cluster.forager(1);
+    forager.stop();
+    let _volume = Volume::replace(forager.data());
+    let shell = |script: &str| run(Command::new("sh").args(["-c", script]).current_dir(forager.data()));
+    shell("mkdir -p installed/python-of-no-worker; touch installed/python-of-no-worker.lock");
+    forager.start();
+    let submit = |id: &str, run: &str| {
+        cluster.submit(&json!({"id": id, "nodes": {"only": {"run": run, "effects": "irrevocable", "output": "text"}}}));
+    };
+    let go = cluster.scratch().path("go");
+    submit("other", &format!("until [ -e {} ]; do sleep 0.1; done; seq 9000", go.display()));
+    for (id, fill) in [("bytes", "cat /dev/zero > big"), ("inodes", "touch $(seq 256) 2> /dev/null")] {
+        submit(id, &format!("{fill} || sleep 600"));
+        wait_for_output(&cluster, &["node", "show", &format!("{id}/only")], &["needs_decision", "out of disk space"]);
+    }
+    assert!(!forager.data().join("installed/python-of-no-worker").exists());
+
+    shell("mkdir outsider; cd outsider; cat /dev/zero > big; touch $(seq 256); :");
+    forager.kill_and_restart();
+    submit("later", "true");
+    cluster.scratch().write("go", "");
+    cluster.wait_for_success("other", GRAPH_TIMEOUT);
+    wait_for_output(&cluster, &["node", "explain", "later/only"], &["is draining"]);
+    shell("rm -r outsider");
+    cluster.wait_for_success("later", GRAPH_TIMEOUT);
 }
 
 /// Runs the current test in a mount namespace of its own.

@@ -51,7 +51,8 @@ pub(crate) enum WorkerEnd {
     Result,
     /// The worker replied with an error.
     Error { message: String, status: i32, retry: bool },
-    /// The worker read the request, but sent no valid reply. The text is the cause, for the user.
+    /// The worker read the request, but sent no valid reply, or the keeper killed a program of any kind in a shortage.
+    /// The text is the cause, for the user.
     Unanswered(String),
 }
 

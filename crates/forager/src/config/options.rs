@@ -102,6 +102,10 @@ pub struct ForagerOptions {
     /// The cgroup that `fit_to_machine` has prepared.
     #[serde(skip)]
     pub(crate) cgroup: Option<PathBuf>,
+    /// The memory limit that the forager shares with its programs, which `fit_to_machine` detects.
+    #[serde(skip)]
+    #[doc(hidden)]
+    pub shared_memory_limit: Option<u64>,
 }
 
 /// The `[tls]` section. Only the canary foragers that a drill starts may omit the certificate.

@@ -3,6 +3,8 @@
 mod admission;
 mod allocations;
 mod announced;
+mod disk_reserve;
+mod disk_watch;
 mod files;
 mod interrupt;
 mod lease;
@@ -35,6 +37,7 @@ use crate::runner::Runner;
 use crate::start_log;
 use allocations::Allocations;
 use announced::Announced;
+pub(crate) use disk_watch::DiskWatch;
 pub(crate) use lease::Lease;
 use prefetch::Prefetcher;
 pub(crate) use recorder::Recorder;
@@ -47,6 +50,8 @@ pub(crate) struct Attempts {
     table: AttemptTable,
     runner: Runner,
     recorder: Recorder,
+    disk_watch: DiskWatch,
+    is_disk_full: bool,
     lease: Lease,
     files: Files,
     announced: Announced,
@@ -69,7 +74,7 @@ impl Attempts {
         options: &ForagerOptions,
         tools: Tools,
         (runner, files): (Runner, Files),
-        recorder: Recorder,
+        (recorder, disk_watch): (Recorder, DiskWatch),
         (lease, held): (Lease, BTreeMap<AttemptRef, Allocation>),
         journaled: JournalState,
     ) -> Self {
@@ -86,6 +91,8 @@ impl Attempts {
             tools,
             runner,
             recorder,
+            disk_watch,
+            is_disk_full: false,
             lease,
             files,
             announced: Announced::default(),
@@ -136,13 +143,15 @@ impl Attempts {
 
     pub(super) fn begin_iteration(&mut self) {
         self.now = self.env.monotonic();
+        self.disk_watch.update(&self.env, &mut self.files, self.now);
     }
 
-    /// The time until the event loop must next run to enforce the lease or adjust the prefetch.
+    /// The time until the event loop must next run to enforce the lease, adjust the prefetch or measure the disk.
     pub(super) fn next_timer_in(&self, monotonic: Duration) -> Option<Duration> {
         let lease = self.table.has_guarded().then(|| self.lease.next_stop_in(self.env.boot_time())).flatten();
         let prefetch = [self.prefetcher.as_ref().and_then(Prefetcher::due_at), self.return_due_at()];
-        prefetch.into_iter().flatten().map(|at| at.saturating_sub(monotonic)).chain(lease).min()
+        let disk = self.disk_watch.due_at().filter(|_| self.table.slots_in_use() > 0);
+        prefetch.into_iter().flatten().chain(disk).map(|at| at.saturating_sub(monotonic)).chain(lease).min()
     }
 
     /// Whether the attempt must wait because it is guarded or irrevocable and the forager has no lease. Such a forager
@@ -186,6 +195,7 @@ impl Attempts {
         let ready: Vec<_> = ready.map(|assign| (assign.attempt, assign.work.class)).collect();
         for (attempt, class) in ready {
             if self.has_slot(class)
+                && self.reserve_for_next()?
                 && let Some(assign) = self.table.dequeue(&attempt)
             {
                 self.take_slot(assign)?;

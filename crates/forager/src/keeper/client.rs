@@ -56,6 +56,8 @@ pub(crate) struct Context {
     /// The cgroup that holds the groups of attempts.
     pub(crate) cgroup: Option<PathBuf>,
     pub(crate) worker_limits: WorkerLimits,
+    /// The bytes of memory that all programs may use together.
+    pub(crate) memory_budget: Option<u64>,
     pub(crate) result_bytes: ResultLimit,
     /// The channel to the event loop.
     pub(crate) events: AttemptEvents,
@@ -220,7 +222,7 @@ enum Input {
 
 impl Client {
     async fn run(mut self) {
-        self.send_worker_limits();
+        self.send_limits();
         loop {
             match self.next().await {
                 Input::Command(None) => return,
@@ -278,7 +280,7 @@ impl Client {
             match connection::start(&self.context).await {
                 Ok(connection) => {
                     (self.connection, self.sent_lease, self.unanswered_pings) = (Some(connection), None, 0);
-                    self.send_worker_limits();
+                    self.send_limits();
                 }
                 Err(error) => return self.not_started(attempt, error.to_string()).await,
             }
@@ -302,9 +304,13 @@ impl Client {
         self.ended(attempt, &ExitReport::not_started(reason, None), &ExitRules::default()).await;
     }
 
-    fn send_worker_limits(&mut self) {
-        if self.connection.as_ref().is_some_and(|connection| connection.inventory.level.supports_workers()) {
+    fn send_limits(&mut self) {
+        let Some(level) = self.connection.as_ref().map(|connection| connection.inventory.level) else { return };
+        if level.supports_workers() {
             self.send(&KeeperRequest::WorkerLimits(self.context.worker_limits.clone()));
+        }
+        if level.watches_shared_resources() {
+            self.send(&KeeperRequest::MemoryBudget(self.context.memory_budget));
         }
     }
 

@@ -99,6 +99,8 @@ pub(crate) enum KeeperRequest {
         worker: Option<Box<WorkerCall>>,
         wait: Duration,
     },
+    /// Sets the bytes of memory that all programs may use together. Needs keeper protocol level 6.
+    MemoryBudget(Option<u64>),
 }
 
 /// A message from a keeper to the connected forager.
@@ -402,6 +404,7 @@ mod tests {
             has_rate: true,
         };
         check(&[KeeperRequest::WorkerLimits(limits), start, queued], &golden::WORKER_REQUESTS);
+        check(&[KeeperRequest::MemoryBudget(Some(7))], &["0400000001100107"]);
         let error = WorkerEnd::Error { message: "m".into(), status: 3, retry: true };
         let ends = [WorkerEnd::Result, error, WorkerEnd::Unanswered("m".into())].map(Exit::Worker);
         check(&ends, &["03000000010400", "07000000010401016d0601", "05000000010402016d"]);

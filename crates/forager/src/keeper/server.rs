@@ -9,6 +9,7 @@ mod listener;
 mod logs;
 mod orphans;
 mod pool;
+mod shortage;
 mod simulator;
 mod slot_queue;
 mod startup;
@@ -231,6 +232,7 @@ impl Server {
                 self.start(start, StartOptions { on_masked, ..options }, Span(grace_ms));
             }
             KeeperRequest::WorkerLimits(limits) => self.pool.set_limits(limits),
+            KeeperRequest::MemoryBudget(bytes) => self.launcher.programs().set_memory_budget(bytes),
             KeeperRequest::StartPersistent { start, grace_ms, options, on_masked, allocation, worker, has_rate } => {
                 let options = StartOptions { on_masked, allocation, worker: Some(worker), has_rate, ..options };
                 self.start(start, options, Span(grace_ms));

@@ -39,8 +39,8 @@ impl TreeMemory {
         Self(all.iter().filter(|(id, (_, counters))| is_own(*id, *counters)).map(|(_, process)| *process).collect())
     }
 
-    /// A lower bound in bytes, which holds even if the processes share all their pages.
-    pub(crate) fn at_least(&self) -> u64 {
+    /// The bytes of the largest process, including freed pages that the kernel has not reclaimed yet.
+    pub(crate) fn largest(&self) -> u64 {
         self.0.iter().map(|(_, counters)| counters.anonymous).max().unwrap_or(0)
     }
 
@@ -49,16 +49,29 @@ impl TreeMemory {
         self.0.iter().map(|(_, counters)| counters.anonymous + counters.shared).sum()
     }
 
-    /// The bytes in use, with each page counted once, if they exceed `known`. This walks page tables and can block.
-    pub(crate) fn exactly_if_above(&self, known: u64) -> Option<u64> {
-        let shares = || self.0.iter().map(|(id, _)| share(*id));
-        let first: Vec<u64> = shares().collect();
-        if first.iter().sum::<u64>() <= known {
-            return None;
-        }
+    /// The bytes that each tree uses, with each page counted once and without freed ones, if their sum exceeds `known`.
+    /// This walks page tables and can block.
+    pub(crate) fn exactly_if_above(trees: &[Self], known: u64) -> Option<Vec<u64>> {
+        let mut shares: Vec<Vec<u64>> = trees.iter().map(Self::shares).collect();
+        let sum_of = |size: fn(&Vec<u64>) -> u64, shares: &[Vec<u64>]| shares.iter().map(size).sum::<u64>();
+        let (all, largest) = (|it: &Vec<u64>| it.iter().sum(), |it: &Vec<u64>| it.iter().copied().max().unwrap_or(0));
         // A process that exits during a pass leaves its share to those that are read later, and so counts twice.
-        std::thread::sleep(CONFIRM_AFTER);
-        Some(shares().zip(first).map(|(second, first)| second.min(first)).sum()).filter(|bytes| *bytes > known)
+        if sum_of(all, &shares) > known && sum_of(largest, &shares) <= known {
+            std::thread::sleep(CONFIRM_AFTER);
+            for (first, second) in shares.iter_mut().flatten().zip(trees.iter().flat_map(Self::shares)) {
+                *first = second.min(*first);
+            }
+        }
+        (sum_of(all, &shares) > known).then(|| shares.iter().map(all).collect())
+    }
+
+    /// The share of each process. Those that may not be inspected could share all their pages with the others, so they
+    /// count only if one of them is larger than the rest of the tree.
+    fn shares(&self) -> Vec<u64> {
+        let read: Vec<_> = self.0.iter().map(|(id, _)| share(&read(*id, "smaps_rollup")).ok_or(*id)).collect();
+        let hidden = read.iter().filter_map(|share| Some(Counters::of(share.err()?)?.anonymous)).max().unwrap_or(0);
+        let excess = hidden.saturating_sub(read.iter().flatten().sum());
+        read.iter().map(|share| share.unwrap_or(0)).chain([excess]).collect()
     }
 }
 
@@ -75,10 +88,11 @@ impl Counters {
     }
 }
 
-/// The proportional set size without files: a page with N mappings counts 1/N. It is 0 if it cannot be read.
-fn share(id: u32) -> u64 {
-    let totals = read(id, "smaps_rollup");
-    ["Pss_Anon:", "Pss_Shmem:", "SwapPss:"].iter().filter_map(|name| bytes(&totals, name)).sum()
+/// The proportional set size without files: a page with N mappings counts 1/N. Pages that were freed with `MADV_FREE`
+/// stay resident until the kernel needs them, and do not count.
+fn share(totals: &str) -> Option<u64> {
+    let size = |name| bytes(totals, name).unwrap_or(0);
+    Some(bytes(totals, "Pss_Anon:")?.saturating_sub(size("LazyFree:")) + size("Pss_Shmem:") + size("SwapPss:"))
 }
 
 fn read(id: u32, file: &str) -> String {
@@ -97,6 +111,12 @@ mod tests {
     use std::process::{Command, Stdio};
 
     use super::*;
+
+    #[test]
+    fn freed_pages_do_not_count() {
+        let totals = "Pss_Anon:  300 kB\nPss_File:  70 kB\nPss_Shmem:  4 kB\nLazyFree:  250 kB\nSwapPss:  1 kB\n";
+        assert_eq!([share(totals), share("")], [Some(55 << 10), None]);
+    }
 
     #[test]
     fn a_child_does_not_count_while_it_is_still_a_copy_of_the_root() {

@@ -40,6 +40,18 @@ pub(super) fn attempt_mark(id: u32) -> io::Result<Option<u64>> {
     Ok(variable(&environment(id)?, MARK_VARIABLE))
 }
 
+/// Whether `text` is in the environment or in the name of a mapped file of any process that this one may inspect. A
+/// process that sets its title overwrites its environment.
+pub(crate) fn is_mentioned(text: &[u8]) -> io::Result<bool> {
+    for id in processes()? {
+        let maps = empty_if_denied(none_if_exited(fs::read(format!("/proc/{id}/maps"))))?.unwrap_or_default();
+        if [environment(id)?, maps].iter().any(|bytes| memchr::memmem::find(bytes, text).is_some()) {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}
+
 /// Fields of `/proc/ID/stat`. The state is left out: it is `Z` once the main thread exits, even if other threads run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct ProcessStatus {

@@ -40,7 +40,7 @@ pub(crate) fn children(parent: u32) -> io::Result<Vec<u32>> {
 }
 
 /// Maps the descendants of `root` to their parents. This can miss some, and so serves only to measure them.
-pub(super) fn descendants(root: u32) -> BTreeMap<u32, u32> {
+pub(crate) fn descendants(root: u32) -> BTreeMap<u32, u32> {
     let scanned = matches!(has_child_lists(), Ok(false)).then(|| scan(root).0);
     let (mut found, mut pending) = (BTreeMap::new(), vec![root]);
     while let Some(parent) = pending.pop() {

@@ -81,6 +81,7 @@ impl Harness {
             hides_credentials: false,
             cgroup: None,
             worker_limits: WorkerLimits::default(),
+            memory_budget: None,
             result_bytes: ResultLimit::new(1_000),
             events: events.clone(),
         };

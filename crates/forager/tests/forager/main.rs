@@ -7,6 +7,7 @@ mod binding;
 mod crash;
 mod epochs;
 mod files;
+mod full_disk;
 mod journal;
 mod leases;
 mod queen;

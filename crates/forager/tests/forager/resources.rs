@@ -170,6 +170,19 @@ async fn a_tree_is_killed_at_its_limit_without_a_forager_and_its_usage_is_resent
 }
 
 #[tokio::test]
+async fn a_program_without_a_request_is_killed_when_all_together_near_the_foragers_limit() {
+    let mut farm = Farm::new().await;
+    farm.options.shared_memory_limit = Some(80 * MIB);
+    let (_forager, mut session) = farm.start().await;
+    let larger = "dd if=/dev/zero bs=25M count=1 | until [ -e go ]; do sleep 0.02; done";
+    assert!(farm.offer(&mut session, 10, "memory=32MiB", larger).await);
+    let (message, usage) = farm.run(&mut session, 11, "", HOLD).await;
+    assert!(message.contains("programs together exceeded 40MiB") && !usage.out_of_memory, "{message}");
+    farm.release();
+    assert_eq!(end(&mut session).await.0, "null");
+}
+
+#[tokio::test]
 async fn pages_that_forked_processes_share_count_once() {
     let mut farm = Farm::new().await;
     let (_forager, mut session) = farm.start().await;

@@ -64,7 +64,7 @@ impl Attempts {
         if let Some(outcome) = self.refuse_files(&assign) {
             return self.close(Report::result(assign.attempt, outcome), EffectClass::Pure, cluster);
         }
-        if !self.needs_lease(&assign) {
+        if !self.needs_lease(&assign) && self.reserve_for_next()? {
             if let Some(outcome) = self.instant_outcome(&assign) {
                 self.count_call(&assign);
                 self.record_run_time(&assign, Duration::ZERO);

@@ -41,6 +41,9 @@ impl Attempts {
                 break;
             }
             let attempt = assign.attempt;
+            if !self.reserve_for_next()? {
+                break;
+            }
             let Some(assign) = self.table.dequeue(&attempt) else { break };
             tracing::debug!(%attempt, "attempt pipelined");
             self.take_slot(assign)?;

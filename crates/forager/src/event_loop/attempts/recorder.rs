@@ -10,6 +10,9 @@ use crate::history::History;
 use crate::journal::{Journal, Record, Registration};
 use crate::report::Report;
 
+/// The journal's reserve for registrations, confirmations and the ends of attempts that never start.
+const BASE_RESERVE_BYTES: u64 = 1 << 20;
+
 pub(crate) struct Recorder {
     journal: Journal,
     history: History,
@@ -22,6 +25,13 @@ impl Recorder {
 
     pub(crate) fn history(&self) -> &History {
         &self.history
+    }
+
+    /// Allocates disk space for all further records of `attempts`, which each add at most `attempt_bytes` to the
+    /// journal. Returns whether the disk had room.
+    pub(super) fn reserve(&mut self, attempts: usize, attempt_bytes: u64) -> Result<bool, StorageError> {
+        Ok(self.history.reserve(attempts)?
+            && self.journal.reserve(BASE_RESERVE_BYTES + attempts as u64 * attempt_bytes)?)
     }
 
     /// Records a registration. It is synced, so that it is durable before any attempt of its incarnation starts.

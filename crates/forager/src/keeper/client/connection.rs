@@ -316,6 +316,7 @@ mod tests {
             hides_credentials: false,
             cgroup: None,
             worker_limits: WorkerLimits::default(),
+            memory_budget: None,
             result_bytes: ResultLimit::new(1),
             events: tokio::sync::mpsc::channel(1).0,
         };

@@ -12,6 +12,7 @@ use super::attempt::Attempt;
 use super::call::Call;
 use super::idle_sentries::IdleSentries;
 use super::orphans::Sentries;
+use super::shortage::Programs;
 use super::stop::Stopper;
 use super::supervisor::{Context, Report, Work, supervise, supervise_worker};
 use super::work_dirs::WorkDirs;
@@ -27,6 +28,7 @@ pub(super) struct Launcher {
     env: Env,
     reports: mpsc::Sender<(AttemptRef, Report)>,
     environment: Arc<Environment>,
+    programs: Programs,
     sentries: Sentries,
     idle_sentries: IdleSentries,
 }
@@ -41,7 +43,11 @@ pub(super) struct Directory {
 impl Launcher {
     pub(super) fn new(env: Env, reports: mpsc::Sender<(AttemptRef, Report)>) -> Self {
         let (sentries, idle_sentries) = (Sentries::default(), IdleSentries::default());
-        Self { env, reports, environment: Arc::default(), sentries, idle_sentries }
+        Self { env, reports, environment: Arc::default(), programs: Programs::default(), sentries, idle_sentries }
+    }
+
+    pub(super) fn programs(&self) -> &Programs {
+        &self.programs
     }
 
     /// Sets the base environment of programs, and returns whether it has changed.
@@ -106,6 +112,7 @@ impl Launcher {
             env: self.env.clone(),
             work_dirs: data.work_dirs.clone(),
             environment: Arc::clone(&self.environment),
+            programs: self.programs.clone(),
             sentries: self.sentries.clone(),
             idle_sentries: self.idle_sentries.clone(),
             mark,

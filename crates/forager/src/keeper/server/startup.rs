@@ -55,10 +55,11 @@ async fn run(env: Env, data: PathBuf, exit_with: Option<ProcessMark>) -> Result<
     let server = Server::new(
         env.clone(),
         Backend::Programs(Directory {
-            work_dirs: WorkDirs::new(env, data.join(WORK_DIR)),
+            work_dirs: WorkDirs::new(env.clone(), data.join(WORK_DIR)),
             mark: reusable_sentry_mark(&data)?,
         }),
     );
+    server.launcher.programs().watch(&env, data);
     tokio::select! {
         () = server.serve(listener) => Ok(()),
         Some(()) = OptionFuture::from(parent.as_ref().map(PinnedProcess::ended)) => Ok(()),

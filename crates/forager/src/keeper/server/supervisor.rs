@@ -24,6 +24,7 @@ use tokio::sync::{mpsc, oneshot, watch};
 
 use super::idle_sentries::IdleSentries;
 use super::orphans::Sentries;
+use super::shortage::Programs;
 use super::stop::StopSchedule;
 use super::work_dirs::WorkDirs;
 use crate::attempt::{Exit, ExitReport, Log, SIGKILL, Start, StartOptions};
@@ -36,6 +37,7 @@ use crate::keeper::protocol::{Environment, SentryEvent, SentryRequest};
 use crate::process::ProcessMark;
 use mask::{Secrets, StreamEnd};
 use meter::Meter;
+pub(super) use meter::{on_thread, timed};
 use pipes::{Captured, Output, Pipes};
 use sentry_socket::SentrySocket;
 pub(super) use worker::{WorkerEvent, supervise_worker};
@@ -69,6 +71,7 @@ pub(super) struct Context {
     pub(super) env: Env,
     pub(super) work_dirs: WorkDirs,
     pub(super) environment: Arc<Environment>,
+    pub(super) programs: Programs,
     pub(super) sentries: Sentries,
     pub(super) idle_sentries: IdleSentries,
     /// The tag for the sentry's environment, which states which attempts it may run. Only a sentry with the same tag
@@ -157,7 +160,7 @@ async fn run(start: Start, context: &Context, dir: &Path, sentry: Option<Sentry>
     let secrets = secrets_of(&start, context);
     let mut output = Output::new(start.output_bytes, context.options.rules.output, &secrets);
     let (gone, is_gone) = oneshot::channel();
-    let meter = Meter::new(context);
+    let meter = Meter::new(context, dir);
     let watch = async {
         let is_shared = !matches!(context.mark, SentryMark::Attempt(_)) && start.input.len() <= MAX_REUSED_INPUT_BYTES;
         // While these ends are open, the program's exit does not wake the keeper ahead of the sentry's report.
@@ -205,7 +208,7 @@ async fn run(start: Start, context: &Context, dir: &Path, sentry: Option<Sentry>
     let (masked, log) = (masked.then_some(context.options.on_masked), context.log.borrow().end());
     let stopped = stopped.then(|| schedule.cause());
     let report = ExitReport { exit, stopped, output, too_large, log, masked, measurement: None };
-    (report.measured(meter.finish(usage)), reusable)
+    (meter.explain(report.measured(meter.finish(usage))), reusable)
 }
 
 fn create_group(Context { group, options, .. }: &Context) -> io::Result<()> {

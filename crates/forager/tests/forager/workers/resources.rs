@@ -66,3 +66,12 @@ async fn usage_is_that_of_each_attempt_and_the_memory_limit_kills_the_worker() {
     assert_starts(&end, "Signal: out of memory: killed at its limit of 16MiB");
     assert!(farm.usage().await.out_of_memory && !is_alive(worker));
 }
+
+#[tokio::test]
+async fn an_idle_worker_and_then_a_busy_one_are_killed_near_the_foragers_memory_limit() {
+    let mut farm = Farm::with(|config, _| config.1.shared_memory_limit = Some(32 << 20)).await;
+    let idle = farm.worker("u", Pure).await;
+    let end = farm.run(Irrevocable, "dd if=/dev/zero bs=20M count=1 | sleep 600").await;
+    assert_starts(&end, "Signal: out of memory: killed while using");
+    wait_for_exit(idle).await;
+}

@@ -1,8 +1,10 @@
-//! Samples the memory of an attempt's processes, and kills them at its limit.
+//! Samples the memory of an attempt's processes, and kills them at its limit or in a shortage.
 //!
 //! This runs beside a cgroup too, whose controllers are off while systemd restarts the forager.
 
 use std::convert::Infallible;
+use std::path::Path;
+use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicBool, AtomicU64};
 use std::time::Duration;
@@ -12,8 +14,9 @@ use rustix::time::{ClockId, clock_gettime};
 use tokio::sync::oneshot;
 
 use super::Context;
-use crate::attempt::{Allocation, Measurement};
+use crate::attempt::{Allocation, Exit, ExitReport, Measurement, WorkerEnd};
 use crate::cgroup::AttemptGroup;
+use crate::keeper::server::shortage::{KillCause, Program};
 use crate::process::{Backoff, TreeMemory, kill_descendants};
 
 /// The time to the first sample. A shorter program costs none.
@@ -30,6 +33,7 @@ const MIN_GROWTH_BYTES: u64 = 4 << 20;
 pub(super) struct Meter<'a> {
     context: &'a Context,
     limit: Option<u64>,
+    program: Arc<Program>,
     peak_bytes: AtomicU64,
     has_killed: AtomicBool,
 }
@@ -43,19 +47,24 @@ struct Pace {
 }
 
 impl<'a> Meter<'a> {
-    pub(super) fn new(context: &'a Context) -> Self {
+    /// `dir` is the working directory that the keeper has provided.
+    pub(super) fn new(context: &'a Context, dir: &Path) -> Self {
         let limit = context.options.allocation.as_deref().and_then(Allocation::memory_limit);
-        Self { context, limit, peak_bytes: AtomicU64::new(0), has_killed: AtomicBool::new(false) }
+        let program = Arc::new(Program::new(limit, dir, context.options.cwd.clone(), context.env.wall_ms()));
+        Self { context, limit, program, peak_bytes: AtomicU64::new(0), has_killed: AtomicBool::new(false) }
+    }
+
+    pub(super) fn program(&self) -> &Program {
+        &self.program
     }
 
     /// Watches the descendants of `sentry`, an unreaped child. Drop the future before the sentry is reused.
     pub(super) async fn watch(&self, sentry: u32) -> Infallible {
-        let Pace { shortest, longest, cpu_parts } = if self.limit.is_some() { LIMITED } else { UNLIMITED };
-        let mut pause = FIRST_PAUSE;
-        while !self.is_over_limit() {
-            tokio::time::sleep(pause).await;
-            let cost = self.sample(sentry).await;
-            pause = (cost * cpu_parts).saturating_mul(self.context.sentries.count()).clamp(shortest, longest);
+        let _listed = self.context.programs.add(sentry, Arc::clone(&self.program));
+        tokio::select! {
+            biased;
+            () = self.program.kill_requested() => {}
+            never = self.keep_sampling(sentry) => match never {},
         }
         let mut backoff = Backoff::new();
         loop {
@@ -68,43 +77,73 @@ impl<'a> Meter<'a> {
 
     /// Starts a new peak for a worker's next attempt, unless the worker is being killed.
     pub(super) fn reset_peak(&self) {
-        if !self.is_over_limit() {
+        if !self.must_kill() {
             self.peak_bytes.store(0, Relaxed);
         }
     }
 
-    /// Takes a sample that never blocks, and returns the peak.
-    pub(super) fn sample_counters(&self, sentry: u32) -> u64 {
-        self.raise_peak(TreeMemory::below(sentry).at_least())
+    /// Takes a sample that is exact only if one process seems to exceed the limit, and returns the peak.
+    pub(super) async fn sample_briefly(&self, sentry: u32) -> u64 {
+        let largest = TreeMemory::below(sentry).largest();
+        if self.limit.is_some_and(|limit| largest > limit) {
+            self.sample(sentry).await;
+        }
+        self.raise_peak(largest)
     }
 
     fn raise_peak(&self, bytes: u64) -> u64 {
         self.peak_bytes.fetch_max(bytes, Relaxed).max(bytes)
     }
 
-    pub(super) fn is_over_limit(&self) -> bool {
-        self.limit.is_some_and(|limit| self.peak_bytes.load(Relaxed) > limit)
+    pub(super) fn must_kill(&self) -> bool {
+        self.program.kill_cause().is_some()
     }
 
-    /// Updates the peak, and returns the CPU time that this took.
+    async fn keep_sampling(&self, sentry: u32) -> Infallible {
+        let Pace { shortest, longest, cpu_parts } = if self.limit.is_some() { LIMITED } else { UNLIMITED };
+        let mut pause = FIRST_PAUSE;
+        loop {
+            tokio::time::sleep(pause).await;
+            let cost = self.sample(sentry).await;
+            pause = (cost * cpu_parts).saturating_mul(self.context.sentries.count()).clamp(shortest, longest);
+        }
+    }
+
+    /// Updates the peak and checks the limit. Returns the CPU time that this took.
     async fn sample(&self, sentry: u32) -> Duration {
         let (tree, cost) = timed(|| TreeMemory::below(sentry));
-        let known = self.raise_peak(tree.at_least());
+        let (known, limit) = (self.raise_peak(tree.largest()), self.limit.unwrap_or(u64::MAX));
         // The exact size is expensive, and matters only if it could pass the limit or add a sixteenth to the peak.
-        let notable = (known + (known / 16).max(MIN_GROWTH_BYTES)).min(self.limit.unwrap_or(u64::MAX));
-        if self.is_over_limit() || tree.at_most() <= notable {
+        if tree.at_most() <= (known + (known / 16).max(MIN_GROWTH_BYTES)).min(limit) {
             return cost;
         }
-        let (exact, exact_cost) = on_thread(move || timed(|| tree.exactly_if_above(known))).await;
-        self.raise_peak(exact.unwrap_or(0));
+        let measure = move || TreeMemory::exactly_if_above(&[tree], known.min(limit));
+        let (exact, exact_cost) = on_thread(move || timed(measure)).await;
+        let bytes = exact.into_iter().flatten().sum();
+        self.raise_peak(bytes);
+        if bytes > limit {
+            self.program.request_kill(KillCause::OwnLimit);
+        }
         cost + exact_cost
+    }
+
+    /// Replaces the exit of a program that was killed in a shortage. Its effect is unknown, as after any signal.
+    pub(super) fn explain(&self, report: ExitReport) -> ExitReport {
+        match self.killed_for().and_then(KillCause::message) {
+            Some(message) => ExitReport { exit: Exit::Worker(WorkerEnd::Unanswered(message)), ..report },
+            None => report,
+        }
+    }
+
+    fn killed_for(&self) -> Option<KillCause> {
+        self.program.kill_cause().filter(|_| self.has_killed.load(Relaxed))
     }
 
     /// Combines the samples with what the sentry and the cgroup have counted. Returns `None` if the program did not
     /// start, or its sentry was lost for another reason than the limit.
     pub(super) fn finish(&self, reaped: Option<ResourceUsage>) -> Option<Measurement> {
         let group = self.context.group.as_ref().map(AttemptGroup::usage).unwrap_or_default();
-        let out_of_memory = self.has_killed.load(Relaxed) || group.out_of_memory;
+        let out_of_memory = self.killed_for() == Some(KillCause::OwnLimit) || group.out_of_memory;
         let reaped = reaped.or(out_of_memory.then_some(group))?;
         Some(Measurement {
             cpu_ms: reaped.cpu_ms.max(group.cpu_ms),
@@ -115,7 +154,8 @@ impl<'a> Meter<'a> {
     }
 }
 
-fn timed<T>(work: impl FnOnce() -> T) -> (T, Duration) {
+/// Also returns the CPU time that `work` took.
+pub(in crate::keeper::server) fn timed<T>(work: impl FnOnce() -> T) -> (T, Duration) {
     let cpu_time = || Duration::try_from(clock_gettime(ClockId::ThreadCPUTime)).unwrap_or_default();
     let before = cpu_time();
     (work(), cpu_time().saturating_sub(before))
@@ -123,7 +163,9 @@ fn timed<T>(work: impl FnOnce() -> T) -> (T, Duration) {
 
 /// Runs `work` on a new thread, or on this one if programs have used up the limit on threads. `spawn_blocking` would
 /// panic then.
-pub(super) async fn on_thread<T: Send + 'static>(work: impl FnOnce() -> T + Clone + Send + 'static) -> T {
+pub(in crate::keeper::server) async fn on_thread<T: Send + 'static>(
+    work: impl FnOnce() -> T + Clone + Send + 'static,
+) -> T {
     let ((done, result), copy) = (oneshot::channel(), work.clone());
     let _ = std::thread::Builder::new().spawn(move || drop(done.send(copy())));
     result.await.unwrap_or_else(|_| work())

@@ -87,7 +87,7 @@ async fn run(
         unpacked.map_err(|error| format!("cannot unpack the graph's files for a worker: {error}"))?;
     }
     create_group(context).map_err(|error| error.to_string())?;
-    let (secrets, meter) = (secrets_of(&start, context), Meter::new(context));
+    let (secrets, meter) = (secrets_of(&start, context), Meter::new(context, dir));
     let (link, ends) = Link::open(&secrets).map_err(|error| format!("cannot create the worker's pipes: {error}"))?;
     let mut sentry = spawn(context, dir).map_err(|error| format!("cannot start a sentry: {error}"))?;
     start.command.splice(..0, REDIRECT.map(str::to_owned));

@@ -33,6 +33,7 @@ pub(super) struct Session<'a> {
     stopper: &'a Stopper,
     secrets: &'a Secrets,
     link: Link<'a>,
+    meter: &'a Meter<'a>,
     usage: Usage<'a>,
     /// The worker's first attempt, by which the pool knows it.
     name: AttemptRef,
@@ -64,7 +65,7 @@ impl<'a> Session<'a> {
         link.begin(first.log.clone());
         let usage = Usage::new(meter, context.options.allocation.is_some(), context.env.monotonic());
         let (name, call) = (first.attempt, Some(first));
-        Self { context, stopper, secrets, link, usage, name, call, id: 1, dir: None, report: None }
+        Self { context, stopper, secrets, link, meter, usage, name, call, id: 1, dir: None, report: None }
     }
 
     /// Runs attempts in the worker below `sentry`, and then makes the sentry end it.
@@ -102,7 +103,7 @@ impl<'a> Session<'a> {
 
     /// Sends the current attempt's request, and waits for the reply.
     async fn exchange(&mut self) -> Result<(), Ending> {
-        let may_start = self.interruption().is_none() && !self.usage.is_over_limit();
+        let may_start = self.interruption().is_none() && !self.meter.must_kill();
         let call = self.call.clone().filter(|_| may_start).ok_or(Ending::Kill)?;
         let dir = if let Some(dir) = &call.details.dir {
             dir
@@ -110,6 +111,7 @@ impl<'a> Session<'a> {
             let taken = self.context.work_dirs.take().map_err(|reason| self.fail(Exit::NotStarted(reason)))?;
             self.dir.insert(taken).path()
         };
+        self.meter.program().begin_call(dir);
         self.link.send(messages::request(self.id, &call.args, dir, &call.details.variables));
         if call.has_rate {
             let queued = (self.name, Report::Worker(WorkerEvent::RequestQueued));
@@ -128,8 +130,8 @@ impl<'a> Session<'a> {
     }
 
     async fn report_reply(&mut self, tree: &WorkerTree, sentry: u32) -> Result<(), Ending> {
-        let measurement = self.usage.at_reply(tree, sentry, self.context.env.monotonic());
-        if self.usage.is_over_limit() {
+        let measurement = self.usage.at_reply(tree, sentry, self.context.env.monotonic()).await;
+        if self.meter.must_kill() {
             return Err(Ending::Kill);
         }
         self.release_dir().await;
@@ -138,6 +140,7 @@ impl<'a> Session<'a> {
         let (call, report) = self.call.take().zip(self.report.take()).expect("the worker has replied to a call");
         self.link.end();
         let report = ExitReport { log: call.log.borrow().end(), measurement, ..report };
+        self.meter.program().end_call();
         permit.send((self.name, Report::Worker(WorkerEvent::Replied(report))));
         Ok(())
     }
@@ -201,6 +204,6 @@ impl<'a> Session<'a> {
             call.log.send_modify(|log| log.push(NEVER_READY));
         }
         let measurement = self.usage.at_exit(usage, self.context.env.monotonic());
-        ExitReport { log: call.log.borrow().end(), ..report }.measured(measurement)
+        self.meter.explain(ExitReport { log: call.log.borrow().end(), ..report }.measured(measurement))
     }
 }

@@ -36,16 +36,15 @@ impl<'a> Usage<'a> {
         }
     }
 
-    pub(super) fn is_over_limit(&self) -> bool {
-        self.meter.is_over_limit()
-    }
-
     /// Measures an attempt whose worker lives on.
-    pub(super) fn at_reply(&self, tree: &WorkerTree, sentry: u32, now: Duration) -> Option<Measurement> {
-        (now >= self.began + self.resolution).then(|| {
-            let peak_memory_bytes = self.meter.sample_counters(sentry);
-            self.share(Measurement { cpu_ms: tree.cpu_ms(), run_ms: 0, peak_memory_bytes, killed_at_bytes: None }, now)
-        })
+    pub(super) async fn at_reply(&self, tree: &WorkerTree, sentry: u32, now: Duration) -> Option<Measurement> {
+        if now < self.began + self.resolution {
+            return None;
+        }
+        let peak_memory_bytes = self.meter.sample_briefly(sentry).await;
+        Some(
+            self.share(Measurement { cpu_ms: tree.cpu_ms(), run_ms: 0, peak_memory_bytes, killed_at_bytes: None }, now),
+        )
     }
 
     /// Measures a worker's last attempt. Its peak is that of the worker's whole life.

@@ -1,7 +1,7 @@
 //! Assigns ready instances: round robin between cost classes, and the configured order and placement within each.
 //!
-//! Free slots are filled first. Foragers prefetch only work for which no slot is free. Prefetching stops while work
-//! that cannot be prefetched waits for a slot, because that work would starve.
+//! Free slots are filled first. Foragers prefetch only work for which no slot is free. Prefetching stops when it
+//! reaches work that cannot be prefetched and waits for a slot, because that work would starve.
 //!
 //! If k classes have assignable work, each gets at least one in k assignments: after each instance, the least recently
 //! served class is tried first. Adjacent instances are merged into ranges only afterwards.
@@ -58,10 +58,10 @@ fn fill<'a>(
     turns: &mut Turns,
 ) {
     while assignments.instances < budget {
-        if queues.iter().any(ClassQueue::blocks_prefetching) {
-            return;
-        }
         let next = turns.order().into_iter().find_map(|class| {
+            if queues.iter().any(ClassQueue::blocks_prefetching) {
+                return None;
+            }
             let (forager, instance) = queues[class.index()].next(placer)?;
             Some((class, forager, instance))
         });

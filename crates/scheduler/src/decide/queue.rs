@@ -5,7 +5,7 @@
 //! also visits those that may wait for a slot.
 
 use std::cmp::Reverse;
-use std::collections::{BTreeSet, BinaryHeap};
+use std::collections::{BTreeMap, BinaryHeap};
 use std::iter::Peekable;
 
 use antfarm_model::{CostClass, ForagerNo, GraphNo, NodeNo, Span};
@@ -15,6 +15,9 @@ use super::unvisited::Unvisited;
 use crate::index::{QueueItem, QueuePosition, SubqueueId};
 use crate::state::InstanceId;
 
+/// Once this many subqueues wait for a slot, a decision prefetches nothing instead of searching for the first of them.
+const MAX_BLOCKERS: usize = 8;
+
 /// Yields the ready instances of one cost class in assignment order during a decision.
 pub(super) trait ClassQueue<'a> {
     /// The next instance that can be placed, with its forager. A subqueue whose foragers are all full leaves the merge.
@@ -23,7 +26,7 @@ pub(super) trait ClassQueue<'a> {
     /// Prepares for prefetching: re-adds the subqueues that left the merge because no slot was free.
     fn begin_prefetching(&mut self, placer: &mut Placer<'a>);
 
-    /// Whether the next instance of some subqueue cannot be prefetched and waits for a slot.
+    /// Whether further prefetching would overtake an instance that cannot be prefetched and waits for a slot.
     fn blocks_prefetching(&self) -> bool;
 }
 
@@ -38,8 +41,11 @@ pub(super) struct Queue<'a> {
     unmerged: Unvisited<'a>,
     subqueues: Vec<(&'a SubqueueId, Items<'a>)>,
     heads: BinaryHeap<Reverse<(QueueItem, usize)>>,
-    /// During prefetching, the subqueues whose next instance cannot be prefetched and waits for a free slot.
-    need_slots: Option<BTreeSet<usize>>,
+    /// During prefetching, the subqueues whose next instance cannot be prefetched and waits for a free slot, each
+    /// with that instance.
+    need_slots: Option<BTreeMap<usize, QueueItem>>,
+    /// Whether all that precedes those instances has been prefetched, or has no place.
+    is_exhausted: bool,
 }
 
 impl<'a> Queue<'a> {
@@ -65,7 +71,7 @@ impl<'a> Queue<'a> {
         at_once: impl IntoIterator<Item = &'a SubqueueId>,
     ) -> Self {
         let (subqueues, heads) = (Vec::new(), BinaryHeap::new());
-        let mut queue = Self { class, only, unmerged, subqueues, heads, need_slots: None };
+        let mut queue = Self { class, only, unmerged, subqueues, heads, need_slots: None, is_exhausted: false };
         at_once.into_iter().for_each(|subqueue| queue.add(placer, subqueue));
         queue
     }
@@ -108,11 +114,11 @@ impl<'a> Queue<'a> {
         let (subqueue, waiting) = &mut self.subqueues[at];
         if let Some(need_slots) = &mut self.need_slots
             && subqueue.size.is_none()
-            && waiting.peek().is_some()
+            && let Some(head) = waiting.peek()
             && placer.permits.allow(subqueue)
             && placer.would_starve(self.class, subqueue)
         {
-            need_slots.insert(at);
+            need_slots.insert(at, *head);
         }
     }
 
@@ -121,24 +127,27 @@ impl<'a> Queue<'a> {
         let head = waiting.peek().copied();
         if let Some(need_slots) = self.need_slots.as_mut().filter(|_| subqueue.size.is_some()) {
             // Instances with a request are never prefetched. They hold up others only if a slot is all they lack.
-            need_slots.extend((head.is_some() && placer.has_place(self.class, subqueue)).then_some(at));
+            need_slots.extend(head.filter(|_| placer.has_place(self.class, subqueue)).map(|head| (at, head)));
             return;
         }
         self.heads.extend(head.map(|head| Reverse((head, at))));
         let Some(need_slots) = &mut self.need_slots else { return };
-        let needs_slot = head.is_some_and(|head| placer.state.needs_slot(head.instance.graph, head.instance.node));
-        if needs_slot && placer.permits.allow(subqueue) {
-            need_slots.insert(at);
+        if let Some(head) = head
+            && placer.state.needs_slot(head.instance.graph, head.instance.node)
+            && placer.permits.allow(subqueue)
+        {
+            need_slots.insert(at, head);
         } else {
             need_slots.remove(&at);
         }
     }
-}
 
-impl<'a> ClassQueue<'a> for Queue<'a> {
-    fn next(&mut self, placer: &mut Placer<'a>) -> Option<(ForagerNo, InstanceId)> {
+    fn place_next(&mut self, placer: &mut Placer<'a>) -> Option<(ForagerNo, InstanceId)> {
         self.admit(placer);
         while let Some(Reverse((head, at))) = self.heads.pop() {
+            if self.need_slots.iter().flatten().any(|(_, blocker)| *blocker <= head) {
+                return None;
+            }
             let subqueue = self.subqueues[at].0;
             match placer.place(self.class, subqueue, head.instance) {
                 Place::At(forager) => {
@@ -177,10 +186,18 @@ impl<'a> ClassQueue<'a> for Queue<'a> {
         }
         None
     }
+}
+
+impl<'a> ClassQueue<'a> for Queue<'a> {
+    fn next(&mut self, placer: &mut Placer<'a>) -> Option<(ForagerNo, InstanceId)> {
+        let next = self.place_next(placer);
+        self.is_exhausted = next.is_none();
+        next
+    }
 
     fn begin_prefetching(&mut self, placer: &mut Placer<'a>) {
         self.heads.clear();
-        self.need_slots = Some(BTreeSet::new());
+        (self.need_slots, self.is_exhausted) = (Some(BTreeMap::new()), false);
         (0..self.subqueues.len()).for_each(|subqueue| self.push_first_head(placer, subqueue));
         self.unmerged.begin_prefetching(placer);
         while !self.blocks_prefetching()
@@ -191,6 +208,8 @@ impl<'a> ClassQueue<'a> for Queue<'a> {
     }
 
     fn blocks_prefetching(&self) -> bool {
-        self.need_slots.as_ref().is_some_and(|subqueues| !subqueues.is_empty())
+        // The fair order soon gives a waiting graph its slot, so there is no earlier work to prefetch meanwhile.
+        let enough = if self.is_exhausted || self.only.is_some() { 1 } else { MAX_BLOCKERS };
+        self.need_slots.as_ref().is_some_and(|subqueues| subqueues.len() >= enough)
     }
 }

@@ -177,3 +177,22 @@ fn automatic_prefetch_is_enabled_per_tool_and_the_prefetched_work_is_not_recalle
     cluster.succeed(foragers[0], attempt, "1").expect("open");
     assert_eq!(recalls(&cluster.state, &cluster.liveness), []);
 }
+
+#[test]
+fn work_that_waits_for_a_slot_stops_only_the_prefetching_of_later_work() {
+    for waiting in ["long", "pay"] {
+        let (mut cluster, _) = automatic(&[]);
+        cluster.tool("pay", CostClass::Cpu, EffectClass::Irrevocable);
+        let one = cluster.register(Cluster::registration("one", 1, &["short", waiting])).expect("it is free");
+        offer(&mut cluster, one, 4, &["short", "pay"]);
+        submit(&mut cluster, "earlier", "short", 3);
+        submit(&mut cluster, "waits", waiting, 1);
+        submit(&mut cluster, "later", "short", 9);
+        assert_eq!(cluster.work(), ["earlier/n[0..3] to one"]);
+        for attempt in cluster.open(one) {
+            assert_eq!(cluster.work(), [""; 0]);
+            cluster.succeed(one, attempt, "1").expect("open");
+        }
+        assert_eq!(cluster.work(), ["waits/n to one", "later/n[0..4] to one"]);
+    }
+}

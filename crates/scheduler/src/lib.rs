@@ -79,3 +79,5 @@ pub use state::{
     ForagerCapacity, PlacedInput, Predecessor, Request, RequestAnswer, RequestCounts, RequestError, RequestId,
     Reservation, RestorePause, Stage, StoredBundle, TokenChange, Tool, UsageTotals,
 };
+#[doc(hidden)]
+pub use storage::Loader;

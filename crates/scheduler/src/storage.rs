@@ -6,4 +6,4 @@ mod snapshot;
 
 pub use codec::decode_graph;
 pub(crate) use codec::encode_workflow;
-pub use snapshot::{LoadError, Snapshot};
+pub use snapshot::{LoadError, Loader, Snapshot};

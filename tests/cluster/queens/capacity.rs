@@ -4,11 +4,11 @@ use std::fs::File;
 use std::path::PathBuf;
 use std::process::Command;
 
-use antfarm_testkit::{Cluster, wait_until};
+use antfarm_testkit::{Cluster, Scratch, wait_until};
 use anyhow::ensure;
 use serde_json::{Value, json};
 
-use crate::support::fixtures::{SHORT_TIMEOUT, array, single};
+use crate::support::fixtures::{GRAPH_TIMEOUT, SHORT_TIMEOUT, array, single};
 
 /// An environment variable that is set when a test is rerun in its own mount namespace.
 const UNSHARED: &str = "ANTFARM_TEST_UNSHARED";
@@ -30,6 +30,26 @@ fn the_state_size_limit_shrinks_when_a_memory_limit_is_set_on_a_running_queen() 
     let file = cluster.scratch().write("wide.json", &array("wide", "noop", 1_000_000, &json!({})).to_string());
     let refused = cluster.antfarm(&["submit", &file.to_string_lossy()]).exits(4);
     assert!(refused.stderr.contains("limits.state_bytes"), "{}", refused.stderr);
+}
+
+/// The state shares equal results, but the archive stores 360 MB for them.
+#[test]
+#[ignore = "needs prlimit"]
+fn a_graph_whose_copies_of_a_result_would_exhaust_memory_is_archived_and_read() {
+    let store = Scratch::new();
+    let settings = format!("retention.finished = '2s'\nbackup.url = 'file://{}'", store.path("archive").display());
+    let cluster = Cluster::spec().exclusive().foragers(1).slots(256).queen_settings(&settings).start();
+    let node = json!({"tool": "echo", "array": {"count": 6_000}, "args": "x".repeat(60_000)});
+    for queen in cluster.queens() {
+        run(Command::new("prlimit").arg(format!("--pid={}", queen.pid())).arg(format!("--data={}", 512 << 20)));
+    }
+    cluster.submit(&json!({"id": "equal", "nodes": {"e": node}}));
+    wait_until("the graph to be read from the archive", GRAPH_TIMEOUT, || {
+        let graph = cluster.graph("equal")?;
+        ensure!(graph["archived"] == true && graph["nodes"]["succeeded"] == 6_000, "{graph}");
+        Ok(())
+    });
+    assert!(cluster.queens().iter().all(|queen| queen.runs()));
 }
 
 #[test]

@@ -5,6 +5,7 @@
 //! never read.
 
 mod changes;
+mod encoder;
 mod graphs;
 
 use std::sync::Arc;

@@ -269,3 +269,20 @@ async fn changes_survive_an_outage_and_a_failover_and_only_operators_read_them()
     assert_eq!(list(Some("ci")).await.expect("it is readable"), [all[0], all[2]]);
     assert_eq!(refused(ci.token_changes(&first, None).await).expect_err("its role is too weak").status, 403);
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_graph_that_spans_several_blocks_is_archived_beside_others_and_read_whole() {
+    let (cluster, backend) = start(1, &[]).await;
+    let (client, text) = (cluster.client(), "x".repeat(450_000));
+    let nodes: Vec<_> = (0..20).map(|n| format!(r#""n{n}": {{"tool": "echo", "args": "{text}"}}"#)).collect();
+    let graph = format!(r#"{{"id": "large", "nodes": {{{}}}}}"#, nodes.join(","));
+    client.submit(graph, "application/json").await.expect("it fits");
+    finish(&cluster, "before").await;
+    client.cancel("large").await.expect("it exists");
+    finish(&cluster, "after").await;
+    assert_eq!(archived(&cluster).await.len(), 3);
+    assert_eq!(keys(&backend, ".1").len(), 1, "a second block");
+    for (id, nodes) in [("before", 1), ("large", 20), ("after", 1)] {
+        assert_eq!(client.nodes_with_flow(id, None, &Page::first()).await.expect(id).nodes.len(), nodes);
+    }
+}

@@ -223,40 +223,65 @@ impl State {
     /// # Errors
     /// The first error of `records`, or what is wrong with the first bad record.
     pub fn load<E: From<LoadError>>(records: impl IntoIterator<Item = Result<Vec<u8>, E>>) -> Result<Self, E> {
-        let mut core = Core::empty(0);
-        let mut partial = None;
-        let mut additions = Vec::new();
-        let mut complete = false;
-        let mut count = 0;
-        for (number, bytes) in records.into_iter().enumerate() {
-            let record = codec::decode_record(&bytes?).map_err(|error| LoadError::BadRecord { number, error })?;
-            if complete || (number == 0) != matches!(record, Record::Header { .. }) {
-                return Err(LoadError::OutOfPlace { number }.into());
-            }
-            complete = matches!(record, Record::End);
-            count = number;
-            if matches!(record, Record::Lease(_) | Record::Access(_) | Record::Resources(_)) {
-                additions.push((number, record)); // deferred: these records precede the graphs that they extend
-            } else {
-                take(&mut core, &mut partial, record).ok_or(LoadError::OutOfPlace { number })?;
-            }
+        let mut loader = Loader::default();
+        for bytes in records {
+            loader.add(&bytes?)?;
         }
-        for (number, record) in additions.into_iter().filter(|_| complete) {
-            take(&mut core, &mut partial, record).ok_or(LoadError::OutOfPlace { number })?;
-        }
-        if complete && partial.is_none() && count_bundle_users(&mut core).is_some() && is_coherent(&core) {
-            if planted(Bug::FollowerReaps) {
-                core.foragers.retain(|_, forager| !forager.lost);
-            }
-            Ok(Self::from_core(core))
-        } else {
-            Err(LoadError::OutOfPlace { number: count }.into())
-        }
+        Ok(loader.finish()?)
     }
 
     /// Takes a snapshot, which later entries do not change. O(chunks).
     pub fn snapshot(&self) -> Snapshot {
         Snapshot::new(self.core.clone())
+    }
+}
+
+/// Builds a state from one record at a time, for a caller that cannot offer an iterator to [`State::load`].
+pub struct Loader {
+    core: Core,
+    partial: Option<(GraphHead, GraphBody)>,
+    /// The records that precede the graphs which they extend, each with its number.
+    additions: Vec<(usize, Record)>,
+    is_complete: bool,
+    count: usize,
+}
+
+impl Default for Loader {
+    fn default() -> Self {
+        Self { core: Core::empty(0), partial: None, additions: Vec::new(), is_complete: false, count: 0 }
+    }
+}
+
+impl Loader {
+    /// Adds the next record.
+    pub fn add(&mut self, bytes: &[u8]) -> Result<(), LoadError> {
+        let number = self.count;
+        let record = codec::decode_record(bytes).map_err(|error| LoadError::BadRecord { number, error })?;
+        if self.is_complete || (number == 0) != matches!(record, Record::Header { .. }) {
+            return Err(LoadError::OutOfPlace { number });
+        }
+        (self.is_complete, self.count) = (matches!(record, Record::End), number + 1);
+        if matches!(record, Record::Lease(_) | Record::Access(_) | Record::Resources(_)) {
+            self.additions.push((number, record));
+            return Ok(());
+        }
+        take(&mut self.core, &mut self.partial, record).ok_or(LoadError::OutOfPlace { number })
+    }
+
+    /// The state, if the records were complete and consistent.
+    pub fn finish(self) -> Result<State, LoadError> {
+        let Self { mut core, mut partial, additions, is_complete, count } = self;
+        for (number, record) in additions.into_iter().filter(|_| is_complete) {
+            take(&mut core, &mut partial, record).ok_or(LoadError::OutOfPlace { number })?;
+        }
+        if is_complete && partial.is_none() && count_bundle_users(&mut core).is_some() && is_coherent(&core) {
+            if planted(Bug::FollowerReaps) {
+                core.foragers.retain(|_, forager| !forager.lost);
+            }
+            Ok(State::from_core(core))
+        } else {
+            Err(LoadError::OutOfPlace { number: count.saturating_sub(1) })
+        }
     }
 }
 

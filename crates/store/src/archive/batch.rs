@@ -31,6 +31,22 @@ pub struct Extent {
     pub bytes: u64,
 }
 
+impl Extent {
+    /// Splits the extent at the ends of blocks.
+    pub(super) fn parts(self) -> impl Iterator<Item = Self> {
+        let (block, end, mut offset) = (BLOCK_BYTES as u64, self.offset.saturating_add(self.bytes), self.offset);
+        std::iter::from_fn(move || {
+            let part = Self { offset, bytes: (end - offset).min(block - offset % block), ..self };
+            offset += part.bytes;
+            (part.bytes > 0).then_some(part)
+        })
+    }
+
+    pub(super) fn first_block(self) -> String {
+        keys::block(self.batch, self.offset / BLOCK_BYTES as u64)
+    }
+}
+
 impl Archive {
     /// Begins a batch that extends this head.
     pub fn begin(&self, namespace: Namespace, now: Elapsed) -> Batch {
@@ -42,19 +58,16 @@ impl Archive {
     /// Reads an extent, and decodes it on a blocking thread.
     pub(super) async fn read_extent<T: Send + 'static>(
         &self,
-        Extent { batch, offset, bytes }: Extent,
-        decode: fn(Vec<u8>) -> Option<T>,
+        extent: Extent,
+        decode: impl FnOnce(Vec<u8>) -> Option<T> + Send + 'static,
     ) -> Result<T, ArchiveError> {
-        let (block, end, mut at, mut all) = (BLOCK_BYTES as u64, offset.saturating_add(bytes), offset, Vec::new());
-        while at < end {
-            let (start, wanted) = (at % block, (end - at).min(block - at % block));
-            all.extend_from_slice(
-                &self.read(&keys::block(batch, at / block), Some(start..start + wanted), wanted).await?,
-            );
-            at += wanted;
+        let mut all = Vec::new();
+        for part in extent.parts() {
+            let start = part.offset % BLOCK_BYTES as u64;
+            all.extend_from_slice(&self.read(&part.first_block(), Some(start..start + part.bytes), part.bytes).await?);
         }
         let decoded = self.store.env.blocking(move || decode(all)).await;
-        decoded.ok_or_else(|| ArchiveError::Damaged(keys::block(batch, offset / block)))
+        decoded.ok_or_else(|| ArchiveError::Damaged(extent.first_block()))
     }
 }
 
@@ -110,7 +123,12 @@ impl Batch {
         self.entries.push(Entry { at: self.id.at, key, extent, summary });
     }
 
-    pub(super) async fn append(&mut self, mut bytes: &[u8]) -> Result<Extent, StoreError> {
+    pub(super) fn last(&self, bytes: u64) -> Extent {
+        Extent { batch: self.id, offset: self.size - bytes, bytes }
+    }
+
+    /// Appends bytes to the batch's blocks, and writes each block that becomes full.
+    pub async fn append(&mut self, mut bytes: &[u8]) -> Result<Extent, StoreError> {
         let extent = Extent { batch: self.id, offset: self.size, bytes: bytes.len() as u64 };
         while !bytes.is_empty() {
             let (fitting, rest) = bytes.split_at(bytes.len().min(BLOCK_BYTES - self.block.len()));

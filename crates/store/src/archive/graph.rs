@@ -1,18 +1,18 @@
 //! An archived graph: `[version u8][frames][BLAKE3 of both]`, where a frame is `[length u64, little endian][bytes]`.
 //!
 //! The first frame is JSON with the foragers' names and the places of the logs. The others are snapshot records.
+//! Equal results share memory in the state but not here, so a graph is never held in this form as a whole.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::iter::once;
 use std::time::Duration;
 
 use antfarm_model::{Fence, ForagerNo, GraphNo, Name, Namespace, NodeNo, ObjectKey};
-use bytes::Bytes;
 use futures_util::{StreamExt as _, stream};
 use serde::{Deserialize, Serialize};
 
 use super::{Archive, ArchiveError, Batch, Extent};
 use crate::log::object;
-use crate::seal::{seal, unseal};
 use crate::{Store, StoreError, StoredLog, keys};
 
 const VERSION: u8 = 1;
@@ -23,15 +23,13 @@ const CONCURRENT_LOGS: usize = 32;
 /// The delays before a log is requested again, so that one failed request does not repeat a copy of many logs.
 const LOG_RETRIES: [Duration; 2] = [Duration::from_millis(100), Duration::from_secs(1)];
 
-/// A graph as the archive returns it.
+/// What the archive holds of a graph besides its snapshot records.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct ArchivedGraph {
     /// The names of the foragers that ran its attempts.
     pub foragers: Vec<(ForagerNo, Name)>,
     /// The logs of its attempts.
     pub logs: Vec<ArchivedLog>,
-    #[serde(skip)]
-    frames: Bytes,
 }
 
 /// The place of an attempt's log in the batch of its graph.
@@ -45,32 +43,56 @@ pub struct ArchivedLog {
 }
 
 impl ArchivedGraph {
-    /// The bytes for [`Batch::add_graph`]. Takes time linear in the graph's size.
-    pub fn encode(
-        foragers: Vec<(ForagerNo, Name)>,
-        logs: Vec<ArchivedLog>,
-        records: impl Iterator<Item = Vec<u8>>,
-    ) -> Vec<u8> {
-        let header = serde_json::to_vec(&Self { foragers, logs, frames: Bytes::new() });
-        let mut bytes = vec![VERSION];
-        for frame in std::iter::once(header.expect("strings and numbers serialize to JSON")).chain(records) {
-            bytes.extend_from_slice(&(frame.len() as u64).to_le_bytes());
-            bytes.extend_from_slice(&frame);
+    /// The stored bytes, in one piece per record.
+    pub fn encode<R: Iterator<Item = Vec<u8>>>(&self, records: R) -> impl Iterator<Item = Vec<u8>> + use<R> {
+        let header = serde_json::to_vec(self).expect("strings and numbers serialize to JSON");
+        let frames = once(header).chain(records).map(|it| [&(it.len() as u64).to_le_bytes()[..], &it].concat());
+        let mut hasher = blake3::Hasher::new();
+        once(vec![VERSION]).chain(frames).map(Some).chain([None]).map(move |piece| {
+            hasher.update(piece.as_deref().unwrap_or_default());
+            piece.unwrap_or_else(|| hasher.finalize().as_bytes().to_vec())
+        })
+    }
+
+    /// Decodes a graph with its records from pieces of the given size.
+    #[cfg(test)]
+    pub(super) fn decode(object: &[u8], piece_bytes: usize) -> Option<(Self, Vec<Vec<u8>>)> {
+        let (mut decoder, mut records) = (Decoder::default(), Vec::new());
+        object.chunks(piece_bytes).try_for_each(|piece| decoder.add(piece, |it| records.push(it.to_vec())))?;
+        Some((decoder.finish()?, records))
+    }
+}
+
+/// Splits the pieces of a stored graph into frames.
+#[derive(Default)]
+struct Decoder {
+    hasher: blake3::Hasher,
+    /// The bytes after the last complete frame.
+    rest: Vec<u8>,
+    header: Option<ArchivedGraph>,
+}
+
+impl Decoder {
+    fn add(&mut self, piece: &[u8], mut on_record: impl FnMut(&[u8])) -> Option<()> {
+        self.rest.reserve_exact(piece.len());
+        self.rest.extend_from_slice(piece);
+        // The last bytes may be the digest.
+        let body = &self.rest[..self.rest.len().saturating_sub(blake3::OUT_LEN)];
+        let is_start = self.hasher.count() == 0 && !body.is_empty();
+        let mut frames = if is_start { body.strip_prefix(&[VERSION])? } else { body };
+        while let Some(frame) = take_frame(&mut frames) {
+            match self.header {
+                Some(_) => on_record(frame),
+                None => self.header = Some(serde_json::from_slice(frame).ok()?),
+            }
         }
-        seal(bytes)
+        let used = body.len() - frames.len();
+        self.hasher.update(self.rest.drain(..used).as_slice());
+        Some(())
     }
 
-    /// The records of a snapshot that holds only this graph.
-    pub fn records(&self) -> impl Iterator<Item = &[u8]> {
-        let mut rest = &*self.frames;
-        std::iter::from_fn(move || take_frame(&mut rest))
-    }
-
-    pub(super) fn decode(object: Vec<u8>) -> Option<Self> {
-        let object = Bytes::from(object);
-        let mut frames = unseal(&object)?.strip_prefix(&[VERSION])?;
-        let header: Self = serde_json::from_slice(take_frame(&mut frames)?).ok()?;
-        Some(Self { frames: object.slice_ref(frames), ..header })
+    fn finish(self) -> Option<ArchivedGraph> {
+        self.header.filter(|_| self.hasher.finalize() == *self.rest)
     }
 }
 
@@ -82,9 +104,20 @@ fn take_frame<'a>(bytes: &mut &'a [u8]) -> Option<&'a [u8]> {
 }
 
 impl Archive {
-    /// Reads the graph of an entry.
-    pub async fn graph(&self, extent: Extent) -> Result<ArchivedGraph, ArchiveError> {
-        self.read_extent(extent, ArchivedGraph::decode).await
+    /// Reads the graph of an entry block by block, and adds each snapshot record to `sink` on a blocking thread. The
+    /// records are verified only when this returns.
+    pub async fn graph<S: Send + 'static>(
+        &self,
+        extent: Extent,
+        mut sink: S,
+        add: fn(&mut S, &[u8]),
+    ) -> Result<(ArchivedGraph, S), ArchiveError> {
+        let mut decoder = Box::<Decoder>::default();
+        for part in extent.parts() {
+            let decode = move |bytes: Vec<u8>| decoder.add(&bytes, |it| add(&mut sink, it)).map(|()| (decoder, sink));
+            (decoder, sink) = self.read_extent(part, decode).await?;
+        }
+        Ok((decoder.finish().ok_or_else(|| ArchiveError::Damaged(extent.first_block()))?, sink))
     }
 
     /// Reads a log of the graph at `graph`.
@@ -119,16 +152,9 @@ impl Batch {
         Ok(copied)
     }
 
-    /// Adds a graph that [`ArchivedGraph::encode`] has encoded.
-    pub async fn add_graph(
-        &mut self,
-        (id, number): (&str, u64),
-        summary: &impl Serialize,
-        encoded: &[u8],
-    ) -> Result<(), StoreError> {
-        let extent = self.append(encoded).await?;
-        self.push(Some((id.to_owned(), number)), Some(extent), summary);
-        Ok(())
+    /// Adds a graph whose [encoding](ArchivedGraph::encode) is the last `bytes` that were [appended](Self::append).
+    pub fn add_graph(&mut self, (id, number): (&str, u64), summary: &impl Serialize, bytes: u64) {
+        self.push(Some((id.to_owned(), number)), Some(self.last(bytes)), summary);
     }
 }
 

@@ -9,6 +9,7 @@ use antfarm_scheduler::{ArchiveCommand, Snapshot, State};
 use antfarm_store::{Archive, ArchivedGraph, ArchivedLog, Batch, Entry, Page};
 use tokio::time::sleep;
 
+use super::encoder::{Encoder, Piece};
 use super::{Stall, Task};
 use crate::convert::graph_view;
 
@@ -33,9 +34,6 @@ const MAX_LINGER: Span = Span::from_secs(60);
 
 /// A listing of all graphs in the store takes about as long per this many graphs as one request per graph of a batch.
 const GRAPHS_PER_REQUEST: usize = 32;
-
-/// How much one blocking call encodes. On a busy queen, a call per graph would wait far longer than it works.
-const ENCODE_BYTES: usize = 8 << 20;
 
 /// A graph whose retention has ended.
 struct Due {
@@ -122,16 +120,19 @@ impl Task {
         let mut logs = self.copy_logs(batch, &due).await?;
         let names: BTreeMap<_, _> =
             self.context.read(|state| state.foragers().map(|forager| (forager.no, forager.name.clone())).collect());
-        let mut rest = due.into_iter().map(move |Due { view, excerpt, .. }| {
+        let mut encoder = Some(Encoder::new(due.into_iter().map(move |Due { view, excerpt, .. }| {
             let foragers = excerpt.past_foragers().into_iter().filter_map(|no| Some((no, names.get(&no)?.clone())));
             let logs = logs.remove(&GraphNo(view.number)).unwrap_or_default();
-            (view, ArchivedGraph::encode(foragers.collect(), logs, excerpt.records()))
-        });
-        while rest.len() > 0 {
-            let (some, later) = self.context.shared.env.blocking(move || (encode_some(&mut rest), rest)).await;
-            rest = later;
-            for (view, encoded) in some {
-                batch.add_graph((&view.id, view.number), &view, &encoded).await?;
+            (view, ArchivedGraph { foragers: foragers.collect(), logs }, excerpt)
+        })));
+        while let Some(unfinished) = encoder {
+            let (pieces, rest) = self.context.shared.env.blocking(move || unfinished.advance()).await;
+            encoder = rest;
+            for piece in pieces {
+                match piece {
+                    Piece::Bytes(bytes) => batch.append(&bytes).await.map(drop)?,
+                    Piece::End { view, bytes } => batch.add_graph((&view.id, view.number), &view, bytes),
+                }
             }
         }
         Ok(batch.finish(newest).await?)
@@ -156,17 +157,6 @@ impl Task {
         }
         Ok(batch.copy_logs(store, graphs).await?)
     }
-}
-
-fn encode_some(graphs: &mut impl Iterator<Item = (GraphView, Vec<u8>)>) -> Vec<(GraphView, Vec<u8>)> {
-    let (mut some, mut bytes) = (Vec::new(), 0);
-    while bytes < ENCODE_BYTES
-        && let Some((view, encoded)) = graphs.next()
-    {
-        bytes += encoded.len();
-        some.push((view, encoded));
-    }
-    some
 }
 
 /// Omits the graphs of a backup that the previous cluster went on to archive. Only its copies have the logs.

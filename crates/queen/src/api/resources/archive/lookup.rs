@@ -4,7 +4,7 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use antfarm_model::{ForagerNo, LogIndex, Name, Series};
-use antfarm_scheduler::{AttemptId, LoadError, State};
+use antfarm_scheduler::{AttemptId, LoadError, Loader, State};
 use antfarm_store::{Archive, ArchiveError, ArchivedGraph, ArchivedLog, Extent, StoredLog};
 use futures_util::future::BoxFuture;
 use tokio::sync::{Mutex, oneshot};
@@ -52,7 +52,7 @@ impl Api {
         Box::pin(async move {
             let (archive, extent, at) = self.locate_archived(reference).await?;
             let loaded = if extent.bytes <= MAX_SMALL_BYTES {
-                let graph = self.read_archive(archive.graph(extent)).await?;
+                let graph = self.read_archive(read_graph(&archive, extent)).await?;
                 self.load(archive, extent, graph).await?
             } else {
                 // A task of its own finishes the load even if the client gives up, so that a retry finds it.
@@ -111,7 +111,7 @@ impl Api {
             return Ok(loaded);
         }
         *latest = None;
-        let graph = archive.graph(extent).await?;
+        let graph = read_graph(&archive, extent).await?;
         let loaded = self.load(archive, extent, graph).await?;
         let ((release, released), kept, env) = (oneshot::channel(), Arc::clone(&loaded), self.shared.env.clone());
         self.shared.env.spawn(async move {
@@ -122,14 +122,26 @@ impl Api {
         Ok(loaded)
     }
 
-    async fn load(&self, archive: Archive, extent: Extent, graph: ArchivedGraph) -> Result<Arc<Loaded>, Problem> {
+    async fn load(&self, archive: Archive, extent: Extent, (graph, loader): ReadGraph) -> Result<Arc<Loaded>, Problem> {
         let load = move || {
-            let state = State::load(graph.records().map(|record| Ok::<_, LoadError>(record.to_vec())));
+            let state = loader.and_then(|loader| loader.finish());
             state.map(|state| Arc::new(Loaded { state, foragers: graph.foragers, archive, extent, logs: graph.logs }))
         };
         let loaded = self.shared.env.blocking(load).await;
         loaded.map_err(|error| Problem::new(Kind::FilesGone, format!("cannot load the archived graph: {error}")))
     }
+}
+
+type ReadGraph = (ArchivedGraph, Result<Box<Loader>, LoadError>);
+
+/// Reads on after a bad record, because only the digest at the end tells damage from a newer format.
+async fn read_graph(archive: &Archive, extent: Extent) -> Result<ReadGraph, ArchiveError> {
+    let add = |loader: &mut Result<Box<Loader>, LoadError>, record: &[u8]| {
+        if let Ok(Err(error)) = loader.as_mut().map(|loader| loader.add(record)) {
+            *loader = Err(error);
+        }
+    };
+    archive.graph(extent, Ok(Box::default()), add).await
 }
 
 impl Loaded {

@@ -7,13 +7,13 @@
 pub(crate) mod sampler;
 pub(crate) mod watermarks;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use antfarm_api::views::Resources;
 use antfarm_env::Env;
-use antfarm_model::{LogIndex, MemberId};
+use antfarm_model::{GraphNo, LogIndex, MemberId};
 use antfarm_replication::Replica;
 
 use self::watermarks::{Demand, Pressure, disk_pressure, format_size, headroom, memory_pressure};
@@ -49,6 +49,8 @@ struct Accounting {
     reserved: Demand,
     /// Running total of the memory that completed submissions needed beyond the size of their log entries.
     expanded_bytes: u64,
+    /// The graphs whose next child was recently refused.
+    held: BTreeMap<GraphNo, Shortage>,
 }
 
 /// One measurement of the state's size.
@@ -109,6 +111,21 @@ impl Capacity {
     /// The shortage that currently suspends all assignments, if any.
     pub(crate) fn blocking_shortage(&self) -> Option<Shortage> {
         self.accounting().shortage(Pressure::HoldAssignments, Demand::default(), self.applied_bytes())
+    }
+
+    /// Records why a graph cannot start its next child.
+    pub(crate) fn hold(&self, graph: GraphNo, shortage: Shortage) {
+        self.accounting().held.insert(graph, shortage);
+    }
+
+    /// Forgets the shortages of all other graphs.
+    pub(crate) fn retain_held(&self, graphs: &BTreeSet<GraphNo>) {
+        self.accounting().held.retain(|graph, _| graphs.contains(graph));
+    }
+
+    /// Why a graph could not start its next child at the last try.
+    pub(crate) fn held_for(&self, graph: GraphNo) -> Option<Shortage> {
+        self.accounting().held.get(&graph).copied()
     }
 
     /// Whether this queen has the memory to parse a graph document.

@@ -3,6 +3,7 @@
 //! A separate task does this, so that users' expressions and documents never delay the leader's loop. The task has one
 //! entry in flight at a time. Its work follows from the state, so a new leader continues where the last one stopped.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -13,12 +14,13 @@ use tokio::time::sleep;
 
 use super::context::Context;
 use super::worker::Worker;
-use crate::capacity::watermarks::Demand;
+use crate::capacity::Shortage;
+use crate::capacity::watermarks::{Demand, format_size};
 
 /// The delay after a proposal that had no effect.
 const RETRY_DELAY: Duration = Duration::from_millis(50);
 
-/// The delay between tries to start children while the cluster is out of capacity.
+/// The delay between tries to start children for which the cluster has no room.
 const CAPACITY_DELAY: Duration = Duration::from_secs(1);
 
 /// A handle to the task. Dropping it stops the task.
@@ -40,10 +42,14 @@ impl Evaluator {
 }
 
 async fn run(context: Context, changed: Arc<Notify>) {
-    let (mut served, mut retry_at) = (GraphNo(0), Duration::ZERO);
+    let (mut served, mut held, mut retry_at) = (GraphNo(0), BTreeSet::new(), Duration::ZERO);
+    let capacity = &context.shared.capacity;
     loop {
         let retry_in = retry_at.saturating_sub(context.clock.monotonic());
-        let work = context.read(|state| state.evaluations(served, retry_in.is_zero()));
+        if retry_in.is_zero() {
+            capacity.retain_held(&std::mem::take(&mut held));
+        }
+        let work = context.read(|state| state.evaluations(served, &held));
         if work.is_empty() {
             tokio::select! {
                 biased;
@@ -53,15 +59,25 @@ async fn run(context: Context, changed: Arc<Notify>) {
             continue;
         }
         let (limits, mut commands, mut reservations) = (context.settings.limits, Vec::new(), Vec::new());
-        for Evaluated { graph, command, child } in context.shared.env.blocking(move || work.run(&limits)).await {
+        for Evaluated { graph, mut command, child } in context.shared.env.blocking(move || work.run(&limits)).await {
             served = graph;
             if let Some(child) = child {
-                let Ok(reservation) = context.shared.capacity.admit(Demand::of_graph(&child, command.size())).await
-                else {
-                    retry_at = context.clock.monotonic() + CAPACITY_DELAY;
-                    break;
-                };
-                reservations.push(reservation);
+                if held.contains(&graph) {
+                    continue;
+                }
+                let demand = Demand::of_graph(&child, command.size());
+                match capacity.admit(demand).await {
+                    Ok(reservation) => reservations.push(reservation),
+                    Err(shortage) if fail_if_hopeless(&context, &mut command, demand, shortage).await => {}
+                    Err(shortage) => {
+                        if held.is_empty() {
+                            retry_at = context.clock.monotonic() + CAPACITY_DELAY;
+                        }
+                        held.insert(graph);
+                        capacity.hold(graph, shortage);
+                        continue;
+                    }
+                }
             }
             commands.push(command);
         }
@@ -75,6 +91,26 @@ async fn run(context: Context, changed: Arc<Notify>) {
             sleep(RETRY_DELAY).await;
         }
     }
+}
+
+/// Turns the start of a child into a failure if its graph would not fit even alone. Returns whether it did.
+async fn fail_if_hopeless(context: &Context, command: &mut FlowCommand, demand: Demand, shortage: Shortage) -> bool {
+    let (FlowCommand::StartChild { instance, child, .. }, Shortage::Memory { member, limit, .. }) = (command, shortage)
+    else {
+        return false;
+    };
+    let graph = context.read(|state| state.shared_graph(instance.graph));
+    let needed =
+        demand.state_bytes + context.shared.env.blocking(move || graph.map_or(0, |it| it.bytes())).await as u64;
+    if needed > limit {
+        let (needed, limit) = (format_size(needed), format_size(limit));
+        let why = format!(
+            "with it, this graph alone needs {needed}, and limits.state_bytes is {limit} on queen {member}; make it \
+             smaller, or raise the setting and retry the graph"
+        );
+        *child = Err(why.into());
+    }
+    needed > limit
 }
 
 fn count<'a>(context: &Context, applied: impl Iterator<Item = &'a FlowCommand>) {

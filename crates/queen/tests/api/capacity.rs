@@ -11,6 +11,7 @@ use tokio::time::sleep;
 use crate::alarms::{POLL_INTERVAL, is_ready, wait_until_cleared, wait_until_raised};
 use crate::cluster::{Cluster, refused};
 use crate::forager::{Forager, hello};
+use crate::producer::wait_for;
 use crate::storage_failure::assigned;
 
 async fn submit(cluster: &Cluster, id: &str, nodes: Value) -> Result<Submitted, Problem> {
@@ -111,4 +112,26 @@ async fn on_a_full_disk_the_log_is_purged_as_soon_as_there_is_room_for_a_snapsho
     }
     cluster.cut_power().await;
     cluster.client().graph("g").await.expect("the snapshot has it");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_sub_graph_without_room_waits_alone_and_fails_if_it_can_never_fit() {
+    let cluster = Cluster::of(1, &[("limits.state_bytes", "1MiB")]).await;
+    let client = cluster.client();
+    let start = async |id, count: u32| {
+        let child = json!({"nodes": {"a": {"tool": "echo", "array": {"count": count}}}});
+        submit(&cluster, id, json!({"o": {"graph": child}})).await.expect("the document is small");
+        sleep(std::time::Duration::from_millis(100)).await;
+        client.explain(id, "o").await.expect("it exists")
+    };
+    let huge = start("huge", 100_000).await;
+    assert_eq!(huge.state, "failed");
+    assert!(huge.explanation.contains("alone needs 26 MiB, and limits.state_bytes is 1024 KiB"), "{huge:?}");
+
+    submit(&cluster, "filler", nodes(500)).await.expect("it fits");
+    assert_eq!(start("waits", 3_000).await.reason(), Reason::OutOfCapacity);
+    assert_eq!(start("small", 1).await.reason(), Reason::RunsSubGraph, "it does not wait for the other's next try");
+    client.cancel("filler").await.expect("it exists");
+    client.delete_graph("filler").await.expect("it has ended");
+    wait_for(async || client.explain("waits", "o").await.ok().filter(|it| it.reason() == Reason::RunsSubGraph)).await;
 }

@@ -1,6 +1,7 @@
 //! Evaluates conditions and compiles sub-graphs. Only the leader does this, and logs the outcome, so `apply` depends on
 //! neither the CEL library nor the document compiler.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use antfarm_model::condition::{Bound, Condition, MAX_COST, MAX_INPUT_BYTES};
@@ -40,13 +41,14 @@ impl State {
         Wait::OF_LEADER.into_iter().any(|wait| self.waiting_graphs(wait, GraphNo(0)).next().is_some())
     }
 
-    /// One round of work, taken round robin from the graphs after `served`. Only `with_children` does it start any.
+    /// One round of work, taken round robin from the graphs after `served`. It starts no child in a `held` graph.
     #[doc(hidden)]
-    pub fn evaluations(&self, served: GraphNo, with_children: bool) -> Evaluations {
+    pub fn evaluations(&self, served: GraphNo, held: &BTreeSet<GraphNo>) -> Evaluations {
         let mut graphs = Vec::new();
-        for wait in Wait::OF_LEADER.into_iter().filter(|wait| with_children || *wait != Wait::ChildStart) {
+        for wait in Wait::OF_LEADER {
             let earlier = self.waiting_graphs(wait, GraphNo(0)).take_while(|graph| graph.no <= served);
             let all = self.waiting_graphs(wait, GraphNo(served.0.saturating_add(1))).chain(earlier);
+            let all = all.filter(|graph| wait != Wait::ChildStart || !held.contains(&graph.no));
             graphs.extend(all.take(MAX_GRAPHS).map(|graph| (graph, wait)));
         }
         graphs.sort_by_key(|(graph, _)| (graph.no <= served, graph.no));

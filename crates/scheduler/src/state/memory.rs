@@ -54,7 +54,8 @@ fn of_answer(answer: &super::ApprovalAnswer) -> usize {
 
 impl GraphRecord {
     /// Memory use in bytes. O(chunks), plus the changes since the last call.
-    fn bytes(&self) -> usize {
+    #[doc(hidden)]
+    pub fn bytes(&self) -> usize {
         let all = self.expanded.iter().map(|(_, instances)| instances).chain([&self.instances]);
         let instances = all.map(|instances| instances.bytes(Instance::histories_bytes)).sum::<usize>()
             + self.expanded.bytes()

@@ -94,11 +94,7 @@ pub(crate) async fn show(
         view.explanation += MASKED;
         view.change = Some(AVOID_MASKING.to_owned());
     }
-    if let Some(shortage) = api.shared.capacity.blocking_shortage().filter(|_| state == InstanceState::Ready) {
-        view.reason = Reason::OutOfCapacity.into();
-        view.explanation = format!("assignments are on hold: {shortage}");
-        view.change = Some(format!("assignments resume when you {}", shortage.remedy()));
-    }
+    explain_shortage(&api, instance, state, &mut view);
     let leader = api.shared.config.id;
     if let Some(flaw) = api.shared.replica.health().flaws(leader).first().filter(|_| !state.is_final()) {
         view.explanation =
@@ -109,6 +105,22 @@ pub(crate) async fn show(
         view.change = view.change.map(|_| ARCHIVED.to_owned());
     }
     Ok(Json(view))
+}
+
+/// Replaces the reason if the instance waits for memory or disk on the queens.
+fn explain_shortage(api: &Api, instance: InstanceId, state: InstanceState, view: &mut ExplanationView) {
+    let capacity = &api.shared.capacity;
+    let (shortage, effect, end) = if view.reason() == Reason::StartingSubGraph {
+        (capacity.held_for(instance.graph), "its sub-graph waits for room", "it starts")
+    } else {
+        let shortage = capacity.blocking_shortage().filter(|_| state == InstanceState::Ready);
+        (shortage, "assignments are on hold", "assignments resume")
+    };
+    if let Some(shortage) = shortage {
+        view.reason = Reason::OutOfCapacity.into();
+        view.explanation = format!("{effect}: {shortage}");
+        view.change = Some(format!("{end} when you {}", shortage.remedy()));
+    }
 }
 
 /// A line about a condition that was true or failed. A false one is the reason itself.

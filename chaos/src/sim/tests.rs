@@ -202,6 +202,11 @@ fn regression_seeds_have_no_violations() {
 }
 
 #[test]
+fn a_leader_that_is_about_to_hand_over_does_not_lose_a_live_forager() {
+    assert_sound(&Plan::of(958), "seed 958 is mended");
+}
+
+#[test]
 fn every_kind_of_fault_is_drawn_by_some_seed() {
     let mut left: Vec<_> = super::nemesis::KINDS.to_vec();
     for seed in 0..200 {

@@ -75,6 +75,11 @@ impl MockResponse {
         Self { text: String::new(), then_closes: false, delay: Duration::ZERO }
     }
 
+    /// Closes the connection without a response.
+    pub(crate) fn closed() -> Self {
+        Self { then_closes: true, ..Self::no_response() }
+    }
+
     /// Sends the response this long after the request.
     pub(crate) fn after(self, delay: Duration) -> Self {
         Self { delay, ..self }

@@ -322,6 +322,18 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
+    async fn after_an_untrusted_certificate_a_round_ends_although_slow_failures_overlap() {
+        for untrusted in [None, Some("a:1: no trusted CA".to_owned())] {
+            let slow = |mock: MockQueens, queen| mock.respond(queen, MockResponse::closed().after(4 * HEDGE_DELAY));
+            let mock = ["a:1", "b:1"].repeat(4).into_iter().fold(MockQueens::default(), slow);
+            let (client, ask, must_end) = (mock.client(), Ask::read("/"), untrusted.is_some());
+            let search = Search::new(&client, &ask, Copies::Harmless, Instant::now() + client.timeout);
+            assert!(Search { untrusted, ..search }.round(0).await.is_none());
+            assert_eq!(mock.requests().len() == 2, must_end, "{:?}", mock.requests());
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
     async fn a_silent_queen_does_not_keep_the_others_from_being_asked_again() {
         for failure in [ProblemType::NoLeader, ProblemType::NoQuorum, ProblemType::OutcomeUnknown] {
             let mock = at_level_3().respond("a:1", MockResponse::no_response());

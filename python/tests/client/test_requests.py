@@ -2,6 +2,7 @@
 
 import subprocess
 import sys
+import time
 
 import pytest
 from scripted import DROP, HANG, closed_port, ok, problem, queens
@@ -139,3 +140,18 @@ def test_an_error_message_cannot_control_the_terminal():
     with queens([problem(418, "new", "a\x1b[2Jb")]) as (client, _), pytest.raises(errors.ApiError) as raised:
         client.graph("g")
     assert (raised.value.kind, str(raised.value)) == ("new", r"a\x1b[2Jb")
+
+
+def test_a_wrong_ca_is_reported_although_slow_handshakes_overlap(monkeypatch):
+    tried = []
+
+    def refuse(_self, server, *_):
+        tried.append(server)
+        time.sleep(0.05 * len(tried))
+        raise _transport.NoResponse(server, "untrusted", may_have_arrived=False, is_untrusted=True)
+
+    monkeypatch.setattr(_search, "HEDGE_SECONDS", 0.01)
+    monkeypatch.setattr(_transport.Transport, "send", refuse)
+    with Client("127.0.0.1:1, 127.0.0.1:2", timeout=20) as client, pytest.raises(errors.ConfigurationError):
+        client.graph("g")
+    assert len(tried) == 2

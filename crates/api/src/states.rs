@@ -241,6 +241,8 @@ string_enum! {
         QueenRepaired = "queen_repaired",
         TwoVoters = "two_voters",
         DnsFailing = "dns_failing",
+        ForagerQuarantined = "forager_quarantined",
+        TooManyKeys = "too_many_keys",
     }
 }
 

@@ -24,6 +24,8 @@ const REMINDERS: &[AlarmName] = &[
     AlarmName::FilesDamaged,
     AlarmName::QueenRepaired,
     AlarmName::TwoVoters,
+    AlarmName::ForagerQuarantined,
+    AlarmName::TooManyKeys,
 ];
 
 /// Warnings that a fault can still raise a moment after it has ended, when the cluster has already looked healthy.

@@ -73,3 +73,29 @@ fn a_forager_that_rejects_everything_is_quarantined() {
     let _ = session.receive("task.assign");
     assert!(began.elapsed() < Duration::from_secs(29), "it was let out, and not because its time was over");
 }
+
+#[test]
+fn a_quarantined_tool_shows_in_the_list_a_metric_and_an_alarm_until_it_is_lifted() {
+    let cluster = Cluster::spec().foragers(2).script("job", "grep -q good").start();
+    cluster.put_tool("job", r#"{"cost_class": "cpu", "effects": "pure", "retries": 0}"#);
+    cluster.submit(&json!({"id": "good", "nodes": {"n": {"tool": "job", "pin": "forager-2", "args": "good"}}}));
+    cluster.wait_for_success("good", SHORT_TIMEOUT);
+    let failing = json!({"tool": "job", "pin": "forager-1", "array": {"count": 500}});
+    cluster.submit(&json!({"id": "bad", "on_failure": "continue", "nodes": {"n": failing}}));
+    let await_signs = |are_shown: bool| {
+        wait_until("the signs of a quarantine to change", SHORT_TIMEOUT, || {
+            let (leader, list) = (cluster.leader(), cluster.antfarm(&["forager", "list"]).exits(0).stdout);
+            let signs = [
+                list.contains("ready (job quarantined)"),
+                leader.metric("antfarm_tool_quarantines")? > 0.0,
+                leader.metric(r#"antfarm_alarm{name="forager_quarantined"}"#)? > 0.0,
+            ];
+            ensure!(signs == [are_shown; 3], "{signs:?}");
+            Ok(())
+        });
+    };
+    await_signs(true);
+    let _ = cluster.antfarm(&["graph", "cancel", "bad"]).exits(0);
+    let _ = cluster.antfarm(&["forager", "undrain", "forager-1"]).exits(0);
+    await_signs(false);
+}

@@ -6,6 +6,7 @@ use std::time::Duration;
 use antfarm_api::AlarmName;
 use antfarm_api::views::{Alarm, Resources};
 use antfarm_model::{MemberId, WallTime};
+use antfarm_scheduler::Request;
 use antfarm_tls::Validity;
 
 use super::archive::{ArchiveObservations, archive_stalled};
@@ -77,6 +78,8 @@ pub(super) fn evaluate(observed: &Observations) -> Vec<Alarm> {
         settings_differ,
         work_unassigned,
         decision_needed,
+        forager_quarantined,
+        too_many_keys,
         leader_replaced,
         foragers_missing,
         foragers_relayed,
@@ -154,6 +157,25 @@ fn slow_disk(observed: &Observations) -> Option<Alarm> {
         let mean = (observed.sync_time / observed.syncs).as_millis();
         let message = format!("fsync takes {mean} ms on queen {member}; move its data to a faster or less busy disk");
         warning(AlarmName::SlowDisk, Some(member), message)
+    })
+}
+
+fn forager_quarantined(observed: &Observations) -> Option<Alarm> {
+    let (count, first) = observed.work.quarantined.as_ref()?;
+    let others = if *count > 1 { format!(" ({count} foragers have a quarantine)") } else { String::new() };
+    let message = format!("forager {first}{others}; remove the cause, then run `antfarm forager undrain`");
+    Some(warning(AlarmName::ForagerQuarantined, None, message))
+}
+
+fn too_many_keys(observed: &Observations) -> Option<Alarm> {
+    let (keys, limit) = (observed.work.keys, Request::MAX_KEYED);
+    (keys > limit - limit / 5).then(|| {
+        let message = format!(
+            "the cluster remembers {keys} idempotency keys of callers, and refuses new ones at {limit}; each stays for {}, \
+             so send fewer requests with your own Idempotency-Key",
+            Request::KEYED_FOR
+        );
+        warning(AlarmName::TooManyKeys, None, message)
     })
 }
 

@@ -134,3 +134,13 @@ fn a_repair_and_a_lasting_fall_to_two_voters_leave_warnings() {
     check(|observed| observed.lost_data.two_voters_for = secs(9), &[]);
     check(|observed| observed.lost_data.two_voters_for = secs(10), &["two_voters 0"]);
 }
+
+#[test]
+fn idempotency_keys_raise_a_warning_before_their_table_is_full() {
+    let raised = |keys| {
+        let mut observed = Observations::default();
+        observed.work.keys = keys;
+        evaluate(&observed).iter().any(|alarm| alarm.name == "too_many_keys")
+    };
+    assert_eq!([80_000, 80_001].map(raised), [false, true]);
+}

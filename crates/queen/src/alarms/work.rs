@@ -1,4 +1,4 @@
-//! Finds ready work that stays unassigned despite free slots, and instances that need a decision.
+//! Scans the state for what holds up work, such as unassigned instances, pending decisions and quarantines.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -22,6 +22,10 @@ pub(super) struct WorkScan {
     pub(super) unassigned: BTreeMap<InstanceId, (Duration, Explanation)>,
     /// How many instances need a decision, and the first graph that has one.
     pub(super) undecided: Option<(u64, String)>,
+    /// How many foragers have a quarantine, and a description of the first.
+    pub(super) quarantined: Option<(usize, String)>,
+    /// The remembered idempotency keys that callers chose.
+    pub(super) keys: usize,
     pub(super) backup: Option<Overdue>,
 }
 
@@ -54,7 +58,8 @@ fn scan(shared: &Shared, is_assigning: bool) -> WorkScan {
     let (policy, is_blocked) = (shared.settings.current().policy, shared.capacity.blocking_shortage().is_some());
     let before = shared.alarms.alarm_state().work.unassigned.clone();
     shared.replica.read(|state| {
-        let mut work = WorkScan { undecided: undecided(state), ..WorkScan::default() };
+        let (quarantined, keys) = (quarantined(state), state.request_counts().keyed);
+        let mut work = WorkScan { undecided: undecided(state), quarantined, keys, ..WorkScan::default() };
         let mut foragers = state.foragers();
         if is_blocked || !foragers.any(|one| one.state() == ForagerState::Ready && one.open_count() < one.slots) {
             return work;
@@ -68,6 +73,18 @@ fn scan(shared: &Shared, is_assigning: bool) -> WorkScan {
         }
         work
     })
+}
+
+fn quarantined(state: &State) -> Option<(usize, String)> {
+    let mut all = state.foragers().filter(|forager| !forager.lost).filter_map(|forager| {
+        let (name, penalties) = (&forager.name, &forager.standing);
+        if penalties.quarantined_until.is_some() {
+            return Some(format!("{name} gets no work, because it keeps rejecting it"));
+        }
+        let tool = state.tool_name(penalties.quarantined_tools().next()?)?;
+        Some(format!("{name} gets no work for {tool}, which keeps failing there"))
+    });
+    all.next().map(|first| (1 + all.count(), first))
 }
 
 /// Whether an instance waits only for a busy forager or a limit, which is normal and raises no alarm. A free slot alone

@@ -113,6 +113,8 @@ fn work(page: &mut Page, state: &State) {
     }
     page.gauges("antfarm_open_attempts", "Attempts that are assigned or running.", "class", open);
     page.gauges("antfarm_foragers", "Registered foragers.", "state", foragers);
+    let tools = state.foragers().filter(|it| !it.lost).flat_map(|it| it.standing.quarantined_tools());
+    page.gauge("antfarm_tool_quarantines", "Quarantined tools, summed over the foragers.", tools.count());
     let slots = [("taken", taken), ("free", slots.saturating_sub(taken))];
     page.gauges("antfarm_slots", "Slots of the foragers that are not lost.", "state", slots);
 }

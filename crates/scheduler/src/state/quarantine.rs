@@ -88,6 +88,11 @@ impl Penalties {
         self.tools.iter().map(|(tool, record)| (*tool, record))
     }
 
+    /// The tools that are quarantined.
+    pub fn quarantined_tools(&self) -> impl Iterator<Item = ToolNo> {
+        self.tools().filter_map(|(tool, record)| record.quarantined_until.map(|_| tool))
+    }
+
     /// The end of a tool's quarantine, if it is quarantined.
     pub fn tool_quarantined_until(&self, tool: ToolNo) -> Option<Elapsed> {
         self.tools.get(&tool)?.quarantined_until

@@ -736,6 +736,8 @@ AlarmName = Literal[
     "queen_repaired",
     "two_voters",
     "dns_failing",
+    "forager_quarantined",
+    "too_many_keys",
 ]
 
 

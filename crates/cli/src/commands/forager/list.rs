@@ -42,7 +42,7 @@ impl List {
             let queued = open.saturating_sub(forager.slots.into());
             let row = [
                 forager.name.clone(),
-                forager.state.clone(),
+                state_with_quarantines(forager),
                 forager.slots.to_string(),
                 forager.free_slots.to_string(),
                 if queued > 0 { format!("{} + {queued} queued", forager.slots) } else { open.to_string() },
@@ -68,6 +68,14 @@ impl List {
             console.info("no forager has registered yet; start one with `antfarm forager run`");
         }
         Ok(Exit::Done)
+    }
+}
+
+fn state_with_quarantines(ForagerView { state, tool_quarantines, .. }: &ForagerView) -> String {
+    match &tool_quarantines[..] {
+        [] => state.clone(),
+        [only] => format!("{state} ({} quarantined)", only.tool),
+        several => format!("{state} ({} tools quarantined)", several.len()),
     }
 }
 

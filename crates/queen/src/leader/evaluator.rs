@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use antfarm_model::GraphNo;
-use antfarm_scheduler::{Command, Evaluated, FlowCommand, State};
+use antfarm_scheduler::{Command, Evaluated, FlowCommand, InstanceState, State};
 use tokio::sync::Notify;
 use tokio::time::sleep;
 
@@ -22,6 +22,9 @@ const RETRY_DELAY: Duration = Duration::from_millis(50);
 
 /// The delay between tries to start children for which the cluster has no room.
 const CAPACITY_DELAY: Duration = Duration::from_secs(1);
+
+/// The memory of an instance whose child could not start.
+const FAILURE_BYTES: u64 = 512;
 
 /// A handle to the task. Dropping it stops the task.
 pub(super) struct Evaluator {
@@ -95,22 +98,24 @@ async fn run(context: Context, changed: Arc<Notify>) {
 
 /// Turns the start of a child into a failure if its graph would not fit even alone. Returns whether it did.
 async fn fail_if_hopeless(context: &Context, command: &mut FlowCommand, demand: Demand, shortage: Shortage) -> bool {
-    let (FlowCommand::StartChild { instance, child, .. }, Shortage::Memory { member, limit, .. }) = (command, shortage)
-    else {
+    let FlowCommand::StartChild { instance, child, .. } = command else { return false };
+    let Shortage::Memory { member, needed, limit } = shortage else { return false };
+    let Some(graph) = context.read(|state| state.shared_graph(instance.graph)) else { return false };
+    // Every waiting instance may fail in the same way. That must not take the state to where all assignments stop.
+    let failures = FAILURE_BYTES * u64::from(graph.counts().of(InstanceState::Waiting));
+    if needed.saturating_sub(demand.state_bytes) + failures > limit + limit / 8 {
         return false;
-    };
-    let graph = context.read(|state| state.shared_graph(instance.graph));
-    let needed =
-        demand.state_bytes + context.shared.env.blocking(move || graph.map_or(0, |it| it.bytes())).await as u64;
-    if needed > limit {
-        let (needed, limit) = (format_size(needed), format_size(limit));
+    }
+    let alone = demand.state_bytes + context.shared.env.blocking(move || graph.bytes()).await as u64;
+    if alone > limit {
+        let (alone, limit) = (format_size(alone), format_size(limit));
         let why = format!(
-            "with it, this graph alone needs {needed}, and limits.state_bytes is {limit} on queen {member}; make it \
+            "with it, this graph alone needs {alone}, and limits.state_bytes is {limit} on queen {member}; make it \
              smaller, or raise the setting and retry the graph"
         );
         *child = Err(why.into());
     }
-    needed > limit
+    alone > limit
 }
 
 fn count<'a>(context: &Context, applied: impl Iterator<Item = &'a FlowCommand>) {

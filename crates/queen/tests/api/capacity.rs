@@ -135,3 +135,13 @@ async fn a_sub_graph_without_room_waits_alone_and_fails_if_it_can_never_fit() {
     client.delete_graph("filler").await.expect("it has ended");
     wait_for(async || client.explain("waits", "o").await.ok().filter(|it| it.reason() == Reason::RunsSubGraph)).await;
 }
+
+#[tokio::test(start_paused = true)]
+async fn oversized_sub_graphs_wait_if_their_failures_would_fill_the_state() {
+    let cluster = Cluster::of(1, &[("limits.state_bytes", "1MiB")]).await;
+    let child = json!({"nodes": {"a": {"tool": "echo", "array": {"count": 100_000}}}});
+    submit(&cluster, "g", json!({"o": {"array": {"count": 3_000}, "graph": child}})).await.expect("it fits");
+    let client = cluster.client();
+    wait_for(async || client.explain("g", "o[0]").await.ok().filter(|it| it.reason() == Reason::OutOfCapacity)).await;
+    submit(&cluster, "other", nodes(100)).await.expect("there is still room");
+}

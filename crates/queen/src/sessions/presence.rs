@@ -9,6 +9,9 @@ use antfarm_protocol::{ForagerMessage, WorkerReport};
 
 use super::SessionId;
 
+/// How long a refused process counts as reaching this queen. A forager tries again at least every two seconds.
+const REFUSED_FOR: Duration = Duration::from_secs(4);
+
 /// A forager's name and process number.
 type Process = (Name, Option<u64>);
 
@@ -25,7 +28,12 @@ pub(crate) struct Announced {
 
 /// The open sessions.
 #[derive(Default)]
-pub(crate) struct Presence(Mutex<BTreeMap<SessionId, Session>>);
+pub(crate) struct Presence {
+    sessions: Mutex<BTreeMap<SessionId, Session>>,
+    /// When each process was last told to register later. It then closes its session with the leader but not those with
+    /// the followers, which must not make the leader seem unreachable.
+    refused: Mutex<BTreeMap<Process, Duration>>,
+}
 
 #[derive(Default)]
 struct Session {
@@ -57,6 +65,11 @@ impl Presence {
         self.all().entry(id).and_modify(|session| session.announced.workers = Some(Arc::new(report)));
     }
 
+    pub(super) fn record_refusal(&self, id: SessionId, now: Duration) {
+        let process = self.all().get(&id).filter(|it| !it.is_relayed).and_then(|it| it.process.clone());
+        self.refused.lock().unwrap_or_else(PoisonError::into_inner).extend(process.map(|process| (process, now)));
+    }
+
     pub(super) fn remove(&self, id: SessionId) {
         self.all().remove(&id);
     }
@@ -65,10 +78,14 @@ impl Presence {
         self.all().values().filter(|it| it.seen_at >= since).filter_map(|it| it.process.clone()).collect()
     }
 
-    /// The numbers of direct and of relayed sessions with a hello or a heartbeat since then.
+    /// The numbers of direct and of relayed sessions with a hello or a heartbeat since then. A process that waits to
+    /// register again counts as a direct one.
     pub(crate) fn count(&self, since: Duration) -> [u32; 2] {
-        let mut counts = [0; 2];
-        for session in self.all().values().filter(|it| it.seen_at >= since && it.process.is_some()) {
+        let mut refused = self.refused.lock().unwrap_or_else(PoisonError::into_inner);
+        refused.retain(|_, at| *at + REFUSED_FOR >= since);
+        let mut counts = [u32::try_from(refused.len()).unwrap_or(0), 0];
+        let is_uncounted = |it: &Session| it.process.as_ref().is_some_and(|process| !refused.contains_key(process));
+        for session in self.all().values().filter(|it| it.seen_at >= since && is_uncounted(it)) {
             counts[usize::from(session.is_relayed)] += 1;
         }
         counts
@@ -94,6 +111,22 @@ impl Presence {
     }
 
     fn all(&self) -> MutexGuard<'_, BTreeMap<SessionId, Session>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.sessions.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_refused_process_counts_once_and_until_its_next_try_is_overdue() {
+        let (presence, id) = (Presence::default(), SessionId(1));
+        let process = Some((Name::new("f").expect("it is a name"), Some(7)));
+        presence.all().insert(id, Session { process, ..Session::default() });
+        presence.record_refusal(id, Duration::ZERO);
+        assert_eq!(presence.count(Duration::ZERO), [1, 0]);
+        presence.remove(id);
+        assert_eq!([REFUSED_FOR, 2 * REFUSED_FOR].map(|since| presence.count(since)), [[1, 0], [0, 0]]);
     }
 }

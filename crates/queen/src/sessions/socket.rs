@@ -104,7 +104,7 @@ async fn run_session(
         tokio::select! {
             () = outdated => {}
             () = receive(&shared, id, &name, stream, &channels, format) => {}
-            _ = send(&shared, sink, unsent, bundle_chunks, received_parts, format) => {}
+            _ = send(&shared, id, sink, unsent, bundle_chunks, received_parts, format) => {}
             () = bundles::serve(&shared, id, &name, unanswered, answers) => {}
         }
     };
@@ -229,6 +229,7 @@ enum Next {
 /// control, each of those is followed by a numbered ping; `received_parts` is the number in the latest pong.
 async fn send(
     shared: &Shared,
+    id: SessionId,
     mut sink: SplitSink<WebSocket, Message>,
     mut unsent: mpsc::Receiver<Batch>,
     mut bundle_chunks: mpsc::Receiver<String>,
@@ -256,6 +257,10 @@ async fn send(
             Next::Batches => {
                 if let Some(latest) = batches.iter_mut().rev().find_map(|batch| batch.transfer.take()) {
                     transfer = Some((latest, 0));
+                }
+                let mut messages = batches.iter().flat_map(|batch| &batch.messages);
+                if messages.any(|message| matches!(message, QueenMessage::Refused(refused) if refused.retry)) {
+                    shared.sessions.presence.record_refusal(id, shared.env.monotonic());
                 }
                 write_batches(shared, &mut sink, &mut batches, codec).await?;
                 continue;

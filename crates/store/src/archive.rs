@@ -9,6 +9,7 @@
 //! Reads only follow references, and never list. An object refers only to older ones, so objects expire by their names.
 
 mod batch;
+mod compat;
 mod expiry;
 #[cfg(test)]
 mod fuzz;

@@ -89,6 +89,7 @@ impl Penalties {
     }
 
     /// The tools that are quarantined.
+    #[doc(hidden)]
     pub fn quarantined_tools(&self) -> impl Iterator<Item = ToolNo> {
         self.tools().filter_map(|(tool, record)| record.quarantined_until.map(|_| tool))
     }

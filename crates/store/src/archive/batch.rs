@@ -128,6 +128,7 @@ impl Batch {
     }
 
     /// Appends bytes to the batch's blocks, and writes each block that becomes full.
+    #[doc(hidden)]
     pub async fn append(&mut self, mut bytes: &[u8]) -> Result<Extent, StoreError> {
         let extent = Extent { batch: self.id, offset: self.size, bytes: bytes.len() as u64 };
         while !bytes.is_empty() {

@@ -22,7 +22,7 @@ fn fuzzed_archived_graphs_are_refused_or_round_trip() {
     Target::new(env!("CARGO_MANIFEST_DIR"), "archived_graphs").sample(GRAPH).takes(16).run(
         |body| ArchivedGraph::decode(&seal(body.to_vec()), 61),
         |_, (graph, records)| {
-            let bytes: Vec<u8> = graph.encode(records.iter().cloned()).flatten().collect();
+            let bytes: Vec<u8> = graph.pieces(records.iter().cloned()).flatten().collect();
             let (again, read) = ArchivedGraph::decode(&bytes, bytes.len()).expect("it was just encoded");
             assert!(again.foragers == graph.foragers && again.logs == graph.logs && read[..] == records[..]);
         },

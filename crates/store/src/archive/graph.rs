@@ -30,6 +30,9 @@ pub struct ArchivedGraph {
     pub foragers: Vec<(ForagerNo, Name)>,
     /// The logs of its attempts.
     pub logs: Vec<ArchivedLog>,
+    /// Only the released `Archive::graph` keeps them here.
+    #[serde(skip)]
+    pub(super) records: Vec<Vec<u8>>,
 }
 
 /// The place of an attempt's log in the batch of its graph.
@@ -43,8 +46,15 @@ pub struct ArchivedLog {
 }
 
 impl ArchivedGraph {
+    /// A graph to encode.
+    #[doc(hidden)]
+    pub fn new(foragers: Vec<(ForagerNo, Name)>, logs: Vec<ArchivedLog>) -> Self {
+        Self { foragers, logs, records: Vec::new() }
+    }
+
     /// The stored bytes, in one piece per record.
-    pub fn encode<R: Iterator<Item = Vec<u8>>>(&self, records: R) -> impl Iterator<Item = Vec<u8>> + use<R> {
+    #[doc(hidden)]
+    pub fn pieces<R: Iterator<Item = Vec<u8>>>(&self, records: R) -> impl Iterator<Item = Vec<u8>> + use<R> {
         let header = serde_json::to_vec(self).expect("strings and numbers serialize to JSON");
         let frames = once(header).chain(records).map(|it| [&(it.len() as u64).to_le_bytes()[..], &it].concat());
         let mut hasher = blake3::Hasher::new();
@@ -106,7 +116,8 @@ fn take_frame<'a>(bytes: &mut &'a [u8]) -> Option<&'a [u8]> {
 impl Archive {
     /// Reads the graph of an entry block by block, and adds each snapshot record to `sink` on a blocking thread. The
     /// records are verified only when this returns.
-    pub async fn graph<S: Send + 'static>(
+    #[doc(hidden)]
+    pub async fn stream_graph<S: Send + 'static>(
         &self,
         extent: Extent,
         mut sink: S,
@@ -152,8 +163,9 @@ impl Batch {
         Ok(copied)
     }
 
-    /// Adds a graph whose [encoding](ArchivedGraph::encode) is the last `bytes` that were [appended](Self::append).
-    pub fn add_graph(&mut self, (id, number): (&str, u64), summary: &impl Serialize, bytes: u64) {
+    /// Adds the graph whose pieces are the last `bytes` that were appended.
+    #[doc(hidden)]
+    pub fn end_graph(&mut self, (id, number): (&str, u64), summary: &impl Serialize, bytes: u64) {
         self.push(Some((id.to_owned(), number)), Some(self.last(bytes)), summary);
     }
 }

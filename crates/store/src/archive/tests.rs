@@ -69,8 +69,7 @@ async fn add(archive: &mut Archive, at: u64, numbers: Range<u64>, names: u64) {
     let mut batch = archive.begin(NAMESPACE, Elapsed(at));
     let graph = seal(GRAPH.into());
     for number in numbers {
-        let extent = batch.append(&graph).await.expect("it is available");
-        batch.add_graph((&format!("g{}", number % names), number), &number, extent.bytes);
+        batch.add_graph((&format!("g{}", number % names), number), &number, &graph).await.expect("it is available");
     }
     archive.head = batch.finish(archive.newest().await.expect("it is intact")).await.expect("it is available");
 }
@@ -107,7 +106,7 @@ async fn among_100_000_graphs_a_page_or_a_graph_takes_a_few_small_reads_and_no_l
     for number in (0..100_000).step_by(9_999) {
         let entry = archive.find(&format!("g{number}"), None).await.expect("it is intact").expect("it was added");
         assert_eq!(entry.summary(), Some(number));
-        archive.graph(entry.extent.expect("a graph"), (), |(), _| {}).await.expect("it is intact");
+        archive.graph(entry.extent.expect("a graph")).await.expect("it is intact");
         let reads = reads();
         assert!(reads.len() <= 10 && reads.iter().sum::<usize>() < 512 << 10, "{reads:?}");
     }
@@ -174,15 +173,12 @@ async fn a_graph_that_spans_blocks_keeps_its_records_and_the_latest_state_of_eac
     let mut batch = archive.begin(NAMESPACE, Elapsed(1));
     let logs = batch.copy_logs(&archive.store, vec![(NAMESPACE, GraphNo(1))]).await.expect("it is available");
     let records = [vec![1; 9 << 20], vec![2]];
-    let graph = ArchivedGraph { foragers: Vec::new(), logs: logs[&GraphNo(1)].clone() };
-    let encoded = graph.encode(records.iter().cloned()).collect::<Vec<_>>().concat();
-    let extent = batch.append(&encoded).await.expect("it is available");
-    batch.add_graph(("g", 1), &1, extent.bytes);
+    let encoded = ArchivedGraph::encode(Vec::new(), logs[&GraphNo(1)].clone(), records.iter().cloned());
+    batch.add_graph(("g", 1), &1, &encoded).await.expect("it is available");
     let archive = Archive { head: batch.finish(Page::default()).await.expect("it is available"), ..archive };
     let extent = archive.newest().await.expect("it is intact").entries[0].extent.expect("a graph");
-    let (graph, read) =
-        archive.graph(extent, Vec::new(), |all, one| all.push(one.to_vec())).await.expect("it is intact");
-    assert!(read == records && graph.logs.len() == 2);
+    let graph = archive.graph(extent).await.expect("it is intact");
+    assert!(graph.records().eq(&records) && graph.logs.len() == 2);
     for (place, (_, stored)) in graph.logs.iter().zip(&saved[1..]) {
         assert_eq!(archive.log(extent, *place).await.as_ref(), Ok(stored));
     }
@@ -209,7 +205,7 @@ fn the_formats_of_the_archive_do_not_change() {
     for at in 0..graph.len() {
         let (header, records) = ArchivedGraph::decode(&graph, at + 1).expect("it is valid in pieces of any size");
         assert_eq!(records, [b"abc"]);
-        assert_eq!(header.encode(records.into_iter()).flatten().collect::<Vec<_>>(), graph);
+        assert_eq!(header.pieces(records.into_iter()).flatten().collect::<Vec<_>>(), graph);
         let mut damaged = graph.clone();
         damaged[at] ^= 1;
         assert!(ArchivedGraph::decode(&damaged, 7).or(ArchivedGraph::decode(&graph[..at], 7)).is_none(), "{at}");

@@ -34,7 +34,7 @@ impl Encoder {
             let mut in_step = 0;
             for (view, header, excerpt) in graphs {
                 let mut bytes = 0;
-                for piece in header.encode(excerpt.records()) {
+                for piece in header.pieces(excerpt.records()) {
                     (bytes, in_step) = (bytes + piece.len() as u64, in_step + piece.len());
                     emit(Piece::Bytes(piece));
                     if in_step >= STEP_BYTES {

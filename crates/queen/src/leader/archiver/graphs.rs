@@ -123,7 +123,7 @@ impl Task {
         let mut encoder = Some(Encoder::new(due.into_iter().map(move |Due { view, excerpt, .. }| {
             let foragers = excerpt.past_foragers().into_iter().filter_map(|no| Some((no, names.get(&no)?.clone())));
             let logs = logs.remove(&GraphNo(view.number)).unwrap_or_default();
-            (view, ArchivedGraph { foragers: foragers.collect(), logs }, excerpt)
+            (view, ArchivedGraph::new(foragers.collect(), logs), excerpt)
         })));
         while let Some(unfinished) = encoder {
             let (pieces, rest) = self.context.shared.env.blocking(move || unfinished.advance()).await;
@@ -131,7 +131,7 @@ impl Task {
             for piece in pieces {
                 match piece {
                     Piece::Bytes(bytes) => batch.append(&bytes).await.map(drop)?,
-                    Piece::End { view, bytes } => batch.add_graph((&view.id, view.number), &view, bytes),
+                    Piece::End { view, bytes } => batch.end_graph((&view.id, view.number), &view, bytes),
                 }
             }
         }

@@ -141,7 +141,7 @@ async fn read_graph(archive: &Archive, extent: Extent) -> Result<ReadGraph, Arch
             *loader = Err(error);
         }
     };
-    archive.graph(extent, Ok(Box::default()), add).await
+    archive.stream_graph(extent, Ok(Box::default()), add).await
 }
 
 impl Loaded {

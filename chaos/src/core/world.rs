@@ -421,7 +421,7 @@ impl World {
             commands.push(Command::Lease(LeaseCommand::SetLabels { forager: no, incarnation, labels }));
         }
         // The first forager runs an older version.
-        let level = if self.foragers[which].name == 0 { FeatureLevel::V2 } else { FeatureLevel::LATEST };
+        let level = if self.foragers[which].name == 0 { FeatureLevel::V2 } else { FeatureLevel::V3 };
         let state = &self.replicas[replica];
         if !lost && state.follows(Rule::ExplicitProtocolLevels) && state.forager_level(no) != level {
             commands.push(Command::Lease(LeaseCommand::SetLevel { forager: no, incarnation, level }));

@@ -19,10 +19,11 @@ use crate::random::Random;
 /// The longest pause between two rounds of requests, in milliseconds.
 const MAX_PAUSE_MS: u64 = 3_000;
 
-/// The feature level at which the plan's cluster starts: 1 or 2 if it has queens on an old build, otherwise the latest.
+/// The feature level at which the plan's cluster starts: 1 to 3 if it has queens on an old build, otherwise the latest.
 pub(super) fn initial_level(plan: &Plan) -> FeatureLevel {
     match plan.old_queens {
         0 => FeatureLevel::LATEST,
+        _ if Random::new(plan.seed ^ 0x5eed_01d3).percent(25) => FeatureLevel::V3,
         _ if Random::new(plan.seed ^ 0x5eed_01d1).percent(50) => FeatureLevel::V1,
         _ => FeatureLevel::V2,
     }

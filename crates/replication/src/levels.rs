@@ -41,7 +41,7 @@ impl Levels {
 
     /// False if this replica stands in for an older release in a test.
     pub(crate) fn reports_health(&self) -> bool {
-        self.supported == FeatureLevel::LATEST
+        self.supported >= FeatureLevel::V4
     }
 
     /// Durably stores the level agreed at bootstrap, because all members may be killed before the first leader commits

@@ -63,6 +63,8 @@ pub enum Rule {
     DrillHistory,
     /// The state holds capacities, requests and measured usage.
     Resources,
+    /// A forager is quarantined only for work that succeeds elsewhere, and each shell command counts separately.
+    WorkQuarantines,
 }
 
 impl Rule {
@@ -95,6 +97,7 @@ impl Rule {
             | Self::DrillHistory
             | Self::Resources
             | Self::Files => FeatureLevel::V3,
+            Self::WorkQuarantines => FeatureLevel::V4,
         }
     }
 

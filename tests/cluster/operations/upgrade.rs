@@ -11,11 +11,11 @@ fn a_new_cluster_starts_at_the_latest_feature_level_and_its_status_shows_the_ver
     cluster.agrees();
     let status = cluster.antfarm(&["cluster", "status"]).exits(0).stdout;
     let level = status.lines().find_map(|line| line.strip_prefix("level"));
-    assert!(level.is_some_and(|level| level.ends_with(" 3")) && status.contains(env!("CARGO_PKG_VERSION")), "{status}");
+    assert!(level.is_some_and(|level| level.ends_with(" 4")) && status.contains(env!("CARGO_PKG_VERSION")), "{status}");
     let uid = cluster.antfarm(&["cluster", "status", "--json"]).exits(0).json()["cluster_uid"].clone();
     assert!(uid.as_str().is_some_and(|uid| uid.len() == 32 && status.contains(uid)), "{uid}: {status}");
     let upgraded = cluster.antfarm(&["cluster", "upgrade", "--json"]).exits(0).json();
-    assert_eq!(upgraded, json!({"feature_level": 3, "previous_feature_level": 3}));
+    assert_eq!(upgraded, json!({"feature_level": 4, "previous_feature_level": 4}));
 }
 
 #[test]

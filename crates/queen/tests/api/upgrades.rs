@@ -6,6 +6,7 @@ use crate::cluster::{Cluster, http, raft, refused};
 
 const V1: FeatureLevel = FeatureLevel::V1;
 const V2: FeatureLevel = FeatureLevel::V2;
+const V3: FeatureLevel = FeatureLevel::V3;
 const NEW: FeatureLevel = FeatureLevel::LATEST;
 
 async fn level(cluster: &Cluster) -> u16 {
@@ -29,7 +30,7 @@ async fn a_new_cluster_starts_at_the_highest_feature_level_that_all_members_supp
 
 #[tokio::test(start_paused = true)]
 async fn an_unreachable_member_or_any_member_on_an_old_build_blocks_a_cluster_upgrade() {
-    for old in [V1, V2] {
+    for old in [V1, V2, V3] {
         let mut cluster = Cluster::with_levels(&[NEW, NEW, old], &[]).await;
         let versions = cluster.client().cluster_status().await.expect("it responds").versions;
         assert_eq!(versions.iter().map(|member| member.max_feature_level).collect::<Vec<_>>(), [NEW.0, NEW.0, old.0]);
@@ -57,7 +58,7 @@ async fn an_unreachable_member_or_any_member_on_an_old_build_blocks_a_cluster_up
 
 #[tokio::test(start_paused = true)]
 async fn an_old_build_halts_on_a_log_entry_or_snapshot_in_a_newer_format() {
-    for (build, graphs) in [(V1, 0), (V1, 100), (V2, 0), (V2, 100)] {
+    for (build, graphs) in [(V1, 0), (V1, 100), (V2, 0), (V2, 100), (V3, 0), (V3, 100)] {
         let mut cluster = Cluster::of(3, &[("storage.snapshot_floor", "1KiB"), ("storage.entries_kept", "16")]).await;
         for number in 0..graphs {
             cluster.submit(&format!("g{number}")).await;

@@ -25,7 +25,8 @@ impl State {
     /// this state was saved.
     ///
     /// All foragers are lost, schedules and open graphs are paused, and unfinished irrevocable instances need a
-    /// decision. The result is deterministic, is at feature level 3, and awaits an [`Activation`]. O(instances).
+    /// decision. The result is deterministic, is at feature level 3 or higher, and awaits an [`Activation`].
+    /// O(instances).
     ///
     /// The previous cluster is assumed to have granted leases of up to `lease` after this state was saved.
     #[must_use]

@@ -1,6 +1,6 @@
 //! Stored formats: `[kind u8][version u16, little endian][bincode payload]`.
 //!
-//! Payloads are the frozen types of [`v1`], [`v2`] and [`v3`], never the in-memory types. Each value is written in the oldest
+//! Payloads are the frozen types of [`v1`] to [`v4`], never the in-memory types. Each value is written in the oldest
 //! version that can express it, so a cluster writes exactly the bytes of the release that introduced its feature level.
 
 mod buffers;
@@ -20,6 +20,7 @@ mod v1;
 )]
 mod v2;
 mod v3;
+mod v4;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -41,6 +42,7 @@ use v3::files::GraphFilesV3;
 use v3::flow::{GateV3, GraphFlowV3};
 use v3::instance::InstanceV3;
 use v3::{CommandV3, EntryV3, RecordV3};
+use v4::{CommandV4, EntryV4};
 
 /// The type tag in a blob's header. Variants are appended, never renumbered.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -83,9 +85,11 @@ pub(crate) fn command_level(command: &Command) -> FeatureLevel {
         FeatureLevel::V1
     } else if CommandV2::fits(command) {
         FeatureLevel::V2
-    } else {
-        debug_assert!(CommandV3::fits(command), "{command:?} needs format version 4");
+    } else if CommandV3::fits(command) {
         FeatureLevel::V3
+    } else {
+        debug_assert!(CommandV4::fits(command), "{command:?} needs format version 5");
+        FeatureLevel::V4
     }
 }
 
@@ -94,7 +98,8 @@ pub(crate) fn encode_entry(entry: &Entry) -> Vec<u8> {
     match entry.feature_level() {
         FeatureLevel::V1 => encode(Kind::Entry, 1, &EntryV1::freeze(entry)),
         FeatureLevel::V2 => encode(Kind::Entry, 2, &EntryV2::freeze(entry)),
-        _ => encode(Kind::Entry, 3, &EntryV3::freeze(entry)),
+        FeatureLevel::V3 => encode(Kind::Entry, 3, &EntryV3::freeze(entry)),
+_ => encode(Kind::Entry, 4, &EntryV4::freeze(entry)),
     }
 }
 
@@ -104,7 +109,8 @@ pub(crate) fn decode_entry(bytes: &[u8]) -> Result<Entry, CodecError> {
         1 => blob.decode().map(EntryV1::thaw),
         2 => blob.decode().map(EntryV2::thaw),
         3 => blob.decode().map(EntryV3::thaw),
-        found => Err(CodecError::UnknownVersion { found, known: 3 }),
+4 => blob.decode().map(EntryV4::thaw),
+        found => Err(CodecError::UnknownVersion { found, known: 4 }),
     }
 }
 

@@ -61,13 +61,21 @@ fn a_build_limited_to_feature_level_2_refuses_the_entry_that_raises_the_level_to
 }
 
 #[test]
+fn a_build_limited_to_feature_level_3_refuses_the_entry_that_raises_the_level_to_4() {
+    let raise = entry(vec![Command::RaiseFeatureLevel { level: FeatureLevel::V4 }]);
+    assert_eq!(raise.encode(), [1, 4, 0, 1, 2, 3, 1, 0, 0, 1, 4]);
+    assert_eq!(raise.check_supported(FeatureLevel::V3), Err(CodecError::UnknownVersion { found: 4, known: 3 }));
+    assert_eq!(Entry::decode(&raise.encode()), Ok(raise));
+}
+
+#[test]
 fn an_unknown_format_version_is_refused_in_entries_snapshots_and_graphs() {
-    let unknown = CodecError::UnknownVersion { found: 4, known: 3 };
-    assert_eq!(Entry::decode(&[1, 4, 0]), Err(unknown.clone()));
-    let loaded = State::load([Ok::<_, LoadError>(vec![2, 4, 0])]);
-    assert_eq!(loaded.err(), Some(LoadError::BadRecord { number: 0, error: unknown.clone() }));
+    let unknown = CodecError::UnknownVersion { found: 5, known: 4 };
+    assert_eq!(Entry::decode(&[1, 5, 0]), Err(unknown.clone()));
+    let loaded = State::load([Ok::<_, LoadError>(vec![2, 5, 0])]);
+    assert_eq!(loaded.err(), Some(LoadError::BadRecord { number: 0, error: CodecError::UnknownVersion { found: 5, known: 3 } }));
     let check = |command| entry(vec![command]).check_supported(FeatureLevel::LATEST);
-    assert_eq!(check(Command::RaiseFeatureLevel { level: FeatureLevel(4) }), Err(unknown));
+    assert_eq!(check(Command::RaiseFeatureLevel { level: FeatureLevel(5) }), Err(unknown));
     for version in [4, 5] {
         let bytes: Arc<[u8]> = [3, version, 0, 9].into();
         let upload = |part| Command::Upload { upload: 1, part, bytes: bytes.clone(), parts: 2 };

@@ -35,7 +35,7 @@ impl Pipeline {
             cluster.apply(vec![Command::Lease(antfarm_scheduler::LeaseCommand::SetLevel {
                 forager: FORAGER,
                 incarnation,
-                level,
+                level: FeatureLevel::V3,
             })]);
         }
         cluster.submit(&format!("{{id: g, defaults: {{retries: 0}}, {fields}}}")).expect("it is valid");

@@ -99,7 +99,7 @@ pub(crate) fn encode_entry(entry: &Entry) -> Vec<u8> {
         FeatureLevel::V1 => encode(Kind::Entry, 1, &EntryV1::freeze(entry)),
         FeatureLevel::V2 => encode(Kind::Entry, 2, &EntryV2::freeze(entry)),
         FeatureLevel::V3 => encode(Kind::Entry, 3, &EntryV3::freeze(entry)),
-_ => encode(Kind::Entry, 4, &EntryV4::freeze(entry)),
+        _ => encode(Kind::Entry, 4, &EntryV4::freeze(entry)),
     }
 }
 
@@ -109,7 +109,7 @@ pub(crate) fn decode_entry(bytes: &[u8]) -> Result<Entry, CodecError> {
         1 => blob.decode().map(EntryV1::thaw),
         2 => blob.decode().map(EntryV2::thaw),
         3 => blob.decode().map(EntryV3::thaw),
-4 => blob.decode().map(EntryV4::thaw),
+        4 => blob.decode().map(EntryV4::thaw),
         found => Err(CodecError::UnknownVersion { found, known: 4 }),
     }
 }

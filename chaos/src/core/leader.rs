@@ -2,8 +2,10 @@
 
 use std::time::Duration;
 
-use antfarm_model::{Elapsed, ForagerNo, Incarnation, WallTime};
-use antfarm_scheduler::{Budget, Command, Contact, Entry, InFlight, Liveness, Now, Policy, State, decide, foresee};
+use antfarm_model::{Elapsed, ForagerNo, GraphNo, Incarnation, WallTime};
+use antfarm_scheduler::{
+    Budget, Command, Contact, Entry, InFlight, Liveness, Now, Policy, Room, Rule, State, decide, foresee,
+};
 
 #[derive(Debug)]
 pub(super) struct Leader {
@@ -78,5 +80,16 @@ impl Leader {
             }
             open
         });
+    }
+
+    /// Lets the use of memory swing between plenty and more than the ceiling, under a limit that some graphs exceed.
+    /// Returns the commands that hold or fail graphs.
+    pub(super) fn limit_memory(&mut self, state: &State, now: u64) -> Vec<Command> {
+        const LIMIT: u64 = 4_096;
+        let used = LIMIT * (now / 1_000 % 12) / 8;
+        let room = Room { limit: LIMIT, used, attempt_bytes: 64, attempts: state.open_count() as u64 };
+        self.in_flight.room = Some(room);
+        let newest = state.graphs_from(GraphNo(0)).last().filter(|_| state.follows(Rule::MemoryBudget));
+        newest.and_then(|graph| room.failure(graph, 0)).into_iter().chain(room.backlog_command(state)).collect()
     }
 }

@@ -51,6 +51,8 @@ pub(super) struct World {
     has_workflows: bool,
     /// Whether this run has limits, labels and changing policies.
     has_limits: bool,
+    /// Whether memory is short from time to time.
+    lacks_memory: bool,
     /// The `max_parallel` of each submitted graph that sets it, including removed graphs.
     max_parallel: BTreeMap<GraphNo, u32>,
     facts: Vec<Fact>,
@@ -75,6 +77,7 @@ impl World {
             submitted: 0,
             has_workflows: seed % 8 >= 6,
             has_limits: matches!(seed % 16, 2 | 3),
+            lacks_memory: seed % 32 == 23,
             max_parallel: BTreeMap::new(),
             facts: Vec::new(),
             applied: Applied::default(),
@@ -187,6 +190,9 @@ impl World {
         let mut commands = commands.to_vec();
         leader.mark_in_flight(state, index, &commands);
         commands.extend(leader.assign_speculatively(state, self.now, index, &commands));
+        if self.lacks_memory {
+            commands.extend(leader.limit_memory(state, self.now));
+        }
         self.log.append(leader.term, leader.entry(state, self.now, commands));
     }
 

@@ -16,6 +16,9 @@ use bounded::Owned;
 /// The initial size of an output buffer. Most messages fit, and so are never moved.
 const INITIAL_BYTES: usize = 128;
 
+/// The least that [`encode_in_pieces`] passes on at once, except at the end.
+const PIECE_BYTES: usize = 8 << 10;
+
 /// Encodes a value.
 ///
 /// # Panics
@@ -33,6 +36,34 @@ impl bincode::enc::write::Writer for Output {
     #[inline]
     fn write(&mut self, bytes: &[u8]) -> Result<(), bincode::error::EncodeError> {
         self.0.extend_from_slice(bytes);
+        Ok(())
+    }
+}
+
+/// Passes the bytes of [`encode`] to `write`, without holding them all.
+///
+/// # Panics
+/// As [`encode`].
+#[doc(hidden)]
+pub fn encode_in_pieces<T: Serialize + ?Sized>(value: &T, write: &mut dyn FnMut(&[u8])) {
+    let mut pieces = Pieces { pending: Vec::new(), write };
+    bincode::serde::encode_into_writer(value, &mut pieces, bincode::config::standard())
+        .expect("stored and sent types hold only what bincode can say");
+    (pieces.write)(&pieces.pending);
+}
+
+struct Pieces<'a> {
+    pending: Vec<u8>,
+    write: &'a mut dyn FnMut(&[u8]),
+}
+
+impl bincode::enc::write::Writer for Pieces<'_> {
+    #[inline]
+    fn write(&mut self, bytes: &[u8]) -> Result<(), bincode::error::EncodeError> {
+        self.pending.extend_from_slice(bytes);
+        if self.pending.len() >= PIECE_BYTES {
+            (self.write)(self.pending.drain(..).as_slice());
+        }
         Ok(())
     }
 }

@@ -1,28 +1,30 @@
-//! Admission control: refuses submissions and suspends assignments before any queen runs out of memory or disk.
+//! Admission control: refuses submissions and holds graphs before any queen runs out of memory or disk.
 //!
 //! Every queen measures its resources (`sampler.rs`) and reports them to the others. All queens store the same state,
-//! so the leader checks the size of its own copy against each report (`watermarks.rs`). Measurements are always
-//! slightly stale, so the leader adds the entries applied since then and the submissions in progress.
+//! so the leader checks the size of its own copy against each report (`accounting.rs`). The scheduler's [`Room`]
+//! decides which graphs may use the memory that is left.
 
+mod accounting;
 pub(crate) mod sampler;
+mod shortage;
 pub(crate) mod watermarks;
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use antfarm_api::views::Resources;
 use antfarm_env::Env;
-use antfarm_model::{GraphNo, LogIndex, MemberId};
+use antfarm_model::{GraphNo, Limits, MemberId, Name};
 use antfarm_replication::Replica;
+use antfarm_scheduler::{GraphPhase, GraphRecord, Growth, Room, State};
 
-use self::watermarks::{Demand, Pressure, disk_pressure, format_size, headroom, memory_pressure};
+use self::accounting::{Accounting, Count, Measurement};
+pub(crate) use self::shortage::{DISK_REMEDY, MEMORY_REMEDY, Shortage};
+use self::watermarks::{Demand, attempt_bytes};
 
-/// Advice for an operator when memory is short.
-pub(crate) const MEMORY_REMEDY: &str = "delete graphs with `antfarm graph delete`, or raise limits.state_bytes";
-
-/// Advice for an operator when disk space is short.
-pub(crate) const DISK_REMEDY: &str = "free space on that disk, or delete graphs with `antfarm graph delete`";
+/// The graphs are counted again when the log bytes and work units since the last count exceed the limit divided by
+/// this. Either unit adds at most about 32 bytes to the state, so a count is wrong by less than 1 % of the limit.
+const COUNTS_PER_LIMIT: u64 = 4_096;
 
 /// The `pause_factor` passed to `measure` when the state's size is rechecked before a submission is refused.
 const REFUSAL_PAUSE_FACTOR: u32 = 4;
@@ -39,44 +41,6 @@ pub(crate) struct Capacity {
     accounting: Arc<Mutex<Accounting>>,
 }
 
-#[derive(Default)]
-struct Accounting {
-    measured: Measurement,
-    memory_bytes: Option<u64>,
-    /// Each member's latest resource report, with this replica's `applied_bytes` at the time of the request.
-    members: BTreeMap<MemberId, (Resources, u64)>,
-    /// The capacity reserved for submissions in progress.
-    reserved: Demand,
-    /// Running total of the memory that completed submissions needed beyond the size of their log entries.
-    expanded_bytes: u64,
-    /// The graphs whose next child was recently refused.
-    held: BTreeMap<GraphNo, Shortage>,
-}
-
-/// One measurement of the state's size.
-#[derive(Debug, Clone, Copy, Default)]
-struct Measurement {
-    state_bytes: u64,
-    index: LogIndex,
-    /// The sum of `applied_bytes` and `expanded_bytes` at the time of the measurement.
-    growth_bytes: u64,
-    started_at: Duration,
-    took: Duration,
-}
-
-/// A shortage of memory or disk space on one member.
-#[derive(Debug, Clone, Copy, thiserror::Error)]
-pub(crate) enum Shortage {
-    #[error("the state needs {}, and limits.state_bytes is {} on queen {member}", format_size(*.needed), format_size(*.limit))]
-    Memory { member: MemberId, needed: u64, limit: u64 },
-    #[error(
-        "queen {member} has {} of disk left besides room for a snapshot, and storage.min_free is {}",
-        format_size(*.left),
-        format_size(*.min_free)
-    )]
-    Disk { member: MemberId, left: u64, min_free: u64 },
-}
-
 /// Capacity reserved for a submission. Dropping it releases the reservation.
 pub(crate) struct Reservation {
     capacity: Capacity,
@@ -90,42 +54,98 @@ impl Capacity {
 
     /// Reserves room for a submission on all members.
     pub(crate) async fn admit(&self, demand: Demand) -> Result<Reservation, Shortage> {
-        if let Ok(reservation) = self.reserve(demand) {
+        self.admit_to(0, demand).await
+    }
+
+    /// Reserves room for a graph's next child. After a refusal, [`Self::holds_child`] tells when to try again.
+    pub(crate) async fn admit_child(&self, graph: GraphNo, size: u64, demand: Demand) -> Option<Reservation> {
+        let reservation = self.admit_to(size, demand).await.ok();
+        let refused = &mut self.accounting().refused_children;
+        refused.remove(&graph);
+        refused.extend(reservation.is_none().then_some((graph, demand)));
+        reservation
+    }
+
+    async fn admit_to(&self, size: u64, demand: Demand) -> Result<Reservation, Shortage> {
+        if let Ok(reservation) = self.reserve(size, demand) {
             return Ok(reservation);
         }
         // The estimate errs on the high side and ignores deletions, so measure again before refusing.
         self.measure(REFUSAL_PAUSE_FACTOR).await;
-        self.reserve(demand)
+        self.reserve(size, demand)
     }
 
-    fn reserve(&self, demand: Demand) -> Result<Reservation, Shortage> {
+    fn reserve(&self, size: u64, demand: Demand) -> Result<Reservation, Shortage> {
         let mut accounting = self.accounting();
-        let reserved = accounting.reserved.plus(demand);
-        if let Some(shortage) = accounting.shortage(Pressure::RefuseSubmissions, reserved, self.applied_bytes()) {
-            return Err(shortage);
-        }
-        accounting.reserved = reserved;
+        accounting.refusal(demand, size, self.applied_bytes()).map_or(Ok(()), Err)?;
+        accounting.reserved = accounting.reserved.plus(demand);
         Ok(Reservation { capacity: self.clone(), demand })
     }
 
-    /// The shortage that currently suspends all assignments, if any.
-    pub(crate) fn blocking_shortage(&self) -> Option<Shortage> {
-        self.accounting().shortage(Pressure::HoldAssignments, Demand::default(), self.applied_bytes())
+    /// Brings the estimate up to date with `state`, and returns the room for the leader's next decision.
+    pub(crate) fn observe(&self, state: &State, limits: &Limits) -> Option<Room> {
+        let activity = self.applied_bytes() + state.total_work();
+        let mut accounting = self.accounting();
+        (accounting.attempts, accounting.attempt_bytes) = (state.open_count() as u64, attempt_bytes(limits));
+        if activity.abs_diff(accounting.counted.activity) > accounting.limits().min()?.0 / COUNTS_PER_LIMIT {
+            accounting.counted =
+                Count { index: state.applied().index, graph_bytes: state.graph_bytes() as u64, activity };
+        }
+        accounting.room()
     }
 
-    /// Records why a graph cannot start its next child.
-    pub(crate) fn hold(&self, graph: GraphNo, shortage: Shortage) {
-        self.accounting().held.insert(graph, shortage);
+    /// How many more attempts the disks allow, besides those that are open or `proposed`.
+    pub(crate) fn assignable(&self, proposed: u64) -> Result<u64, Shortage> {
+        self.accounting().assignable(proposed, self.applied_bytes())
     }
 
-    /// Forgets the shortages of all other graphs.
-    pub(crate) fn retain_held(&self, graphs: &BTreeSet<GraphNo>) {
-        self.accounting().held.retain(|graph, _| graphs.contains(graph));
+    /// The shortage that keeps a graph from growing in this way, if any.
+    pub(crate) fn holds(&self, state: &State, graph: &GraphRecord, growth: Growth) -> Option<Shortage> {
+        let room = self.accounting().room();
+        if room.is_some_and(|room| room.holds(state, graph, growth)) {
+            return self.accounting().memory_shortage(0);
+        }
+        self.assignable(0).err().filter(|_| growth == Growth::Attempt)
     }
 
-    /// Why a graph could not start its next child at the last try.
-    pub(crate) fn held_for(&self, graph: GraphNo) -> Option<Shortage> {
-        self.accounting().held.get(&graph).copied()
+    /// Why the child that was last refused for this graph would be refused again. A hopeless one is not held, so that
+    /// it fails.
+    pub(crate) fn holds_child(&self, graph: &GraphRecord) -> Option<Shortage> {
+        let demand = *self.accounting().refused_children.get(&graph.no)?;
+        let size = Some(graph.bytes() as u64).filter(|size| self.never_fits(size + demand.state_bytes).is_none())?;
+        self.accounting().refusal(demand, size, self.applied_bytes())
+    }
+
+    /// Forgets the refused children of graphs that no longer run.
+    pub(crate) fn forget_stopped(&self, state: &State) {
+        let runs = |no| state.graph(no).is_some_and(|graph| graph.phase == GraphPhase::Running);
+        self.accounting().refused_children.retain(|no, _| runs(*no));
+    }
+
+    /// The highest limit of any member. Only this one makes work fail, so that one small queen merely holds it.
+    fn highest_limit(&self) -> Option<u64> {
+        self.accounting().limits().max().map(|(limit, _)| limit)
+    }
+
+    /// The reason why a graph of this size must fail instead of waiting, if it must.
+    pub(crate) fn never_fits(&self, bytes: u64) -> Option<String> {
+        let limit = self.highest_limit().filter(|limit| bytes > *limit)?;
+        let [bytes, limit] = [bytes, limit].map(watermarks::format_size);
+        Some(format!(
+            "this graph alone needs {bytes}, and limits.state_bytes is {limit}; make it smaller, or raise the setting"
+        ))
+    }
+
+    /// If the state exceeds every member's limit: the measured room, and the part of the state that no graph owns.
+    pub(crate) fn overflow(&self) -> Option<(Room, u64)> {
+        let limit = self.highest_limit()?;
+        let Measurement { state_bytes: used, graph_bytes, .. } = self.accounting().measured;
+        (used > limit).then_some((Room { limit, used, attempt_bytes: 0, attempts: 0 }, used - graph_bytes))
+    }
+
+    /// The large graphs with their sizes, the largest last, if the state is nearly full.
+    pub(crate) fn large_graphs(&self) -> Vec<(u64, Name)> {
+        self.accounting().measured.large.clone()
     }
 
     /// Whether this queen has the memory to parse a graph document.
@@ -166,24 +186,26 @@ impl Capacity {
     /// interval is the last measurement's duration times `pause_factor`, capped at `MAX_PAUSE`.
     async fn measure(&self, pause_factor: u32) {
         let started_at = self.env.monotonic();
-        let (last, growth_bytes) = {
+        let inputs = {
             let accounting = self.accounting();
-            (accounting.measured, accounting.expanded_bytes + self.applied_bytes())
+            let last = &accounting.measured;
+            let inputs = (accounting.admitted_bytes, accounting.limits().min().map(|(limit, _)| limit));
+            let is_current = (last.index, last.inputs) == (*self.replica.applied().borrow(), inputs);
+            if is_current || started_at < last.started_at + (last.took * pause_factor).min(MAX_PAUSE) {
+                return;
+            }
+            inputs
         };
-        let is_current = (last.index, last.growth_bytes) == (*self.replica.applied().borrow(), growth_bytes);
-        if is_current || started_at < last.started_at + (last.took * pause_factor).min(MAX_PAUSE) {
-            return;
-        }
         let replica = self.replica.clone();
         let measure = move || {
             let (state, index_bytes) = replica.read(|state| (state.snapshot(), state.index_bytes()));
-            (state.position().index, (state.bytes() + index_bytes) as u64)
+            Measurement::of(&state, index_bytes, inputs.1)
         };
-        let (index, state_bytes) = self.env.blocking(measure).await;
+        let sizes = self.env.blocking(measure).await;
         let took = self.env.monotonic().saturating_sub(started_at);
         let mut accounting = self.accounting();
-        if index >= accounting.measured.index {
-            accounting.measured = Measurement { state_bytes, index, growth_bytes, started_at, took };
+        if sizes.index >= accounting.measured.index {
+            accounting.measured = Measurement { inputs, started_at, took, ..sizes };
         }
     }
 
@@ -192,39 +214,11 @@ impl Capacity {
     }
 }
 
-impl Accounting {
-    /// Finds the first member whose memory or disk pressure would reach `level` if `extra` were added.
-    fn shortage(&self, level: Pressure, extra: Demand, applied_bytes: u64) -> Option<Shortage> {
-        let growth = (applied_bytes + self.expanded_bytes).saturating_sub(self.measured.growth_bytes);
-        let state_bytes = self.measured.state_bytes + growth + extra.state_bytes;
-        self.members.iter().find_map(|(&member, (resources, applied_then))| {
-            let log_bytes = applied_bytes.saturating_sub(*applied_then) + extra.log_bytes;
-            let demand = Demand { state_bytes, log_bytes };
-            if memory_pressure(resources, demand) >= level {
-                Some(Shortage::Memory { member, needed: state_bytes, limit: resources.state_limit_bytes? })
-            } else if disk_pressure(resources, demand) >= level {
-                Some(Shortage::Disk { member, left: headroom(resources, demand)?, min_free: resources.min_free_bytes })
-            } else {
-                None
-            }
-        })
-    }
-}
-
-impl Shortage {
-    pub(crate) fn remedy(self) -> &'static str {
-        match self {
-            Self::Memory { .. } => MEMORY_REMEDY,
-            Self::Disk { .. } => DISK_REMEDY,
-        }
-    }
-}
-
 impl Drop for Reservation {
     fn drop(&mut self) {
         let (mut accounting, Demand { state_bytes, log_bytes }) = (self.capacity.accounting(), self.demand);
         accounting.reserved.state_bytes -= state_bytes;
         accounting.reserved.log_bytes -= log_bytes;
-        accounting.expanded_bytes += state_bytes.saturating_sub(log_bytes);
+        accounting.admitted_bytes += state_bytes;
     }
 }

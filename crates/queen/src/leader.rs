@@ -47,6 +47,7 @@ mod lease;
 mod liveness;
 mod outages;
 mod outbox;
+mod outgrown;
 mod planner;
 mod postponed_losses;
 mod previous_lease;

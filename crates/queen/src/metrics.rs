@@ -63,6 +63,7 @@ struct Counters {
     schedule_runs: IntCounterVec,
     verdicts: IntCounterVec,
     children: IntCounter,
+    outgrown: IntCounter,
     tolerated: IntCounter,
     output_bytes: IntCounter,
     deleted_objects: IntCounter,
@@ -121,6 +122,10 @@ impl Default for Counters {
             archived,
             verdicts,
             children: counter("antfarm_sub_graphs_started_total", "Sub-graphs that started."),
+            outgrown: counter(
+                "antfarm_graphs_outgrown_total",
+                "Graphs that failed because they exceed the state limit.",
+            ),
             tolerated: counter("antfarm_tolerated_failures_total", "Optional instances that failed or expired."),
             output_bytes: counter("antfarm_output_bytes_total", "Size of the committed output files, in bytes."),
             deleted_objects: counter("antfarm_store_deleted_objects_total", "Objects deleted from the store."),
@@ -187,6 +192,10 @@ impl Metrics {
     /// Counts a committed verdict on a condition. `None` is an error.
     pub(crate) fn verdict(&self, verdict: Option<bool>) {
         self.0.verdicts.with_label_values(&[verdict.map_or("error", |it| if it { "true" } else { "false" })]).inc();
+    }
+
+    pub(crate) fn graph_outgrown(&self) {
+        self.0.outgrown.inc();
     }
 
     pub(crate) fn child_started(&self) {

@@ -25,6 +25,7 @@ mod lease;
 mod limits;
 mod lose;
 mod nodes;
+mod outgrown;
 mod pause_graph;
 mod quarantine;
 mod raise_feature_level;

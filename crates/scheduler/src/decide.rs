@@ -17,6 +17,7 @@ mod queue;
 mod recall;
 mod reservations;
 mod retention;
+mod room;
 mod schedule_plan;
 mod speculation;
 mod unvisited;
@@ -35,6 +36,7 @@ pub use in_flight::InFlight;
 pub use item_keys::ItemKeys;
 pub use liveness::{Contact, Liveness, stall};
 pub use recall::recalls;
+pub use room::{Growth, Room};
 pub use schedule_plan::{PendingSchedule, SchedulePlan};
 pub use speculation::{Foreseen, foresee};
 

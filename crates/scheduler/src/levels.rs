@@ -65,6 +65,9 @@ pub enum Rule {
     Resources,
     /// A forager is quarantined only for work that succeeds elsewhere, and each shell command counts separately.
     WorkQuarantines,
+    /// The leader may defer a graph's backlog and fail a graph that cannot fit, and snapshots store a large result that
+    /// adjacent instances share only once.
+    MemoryBudget,
 }
 
 impl Rule {
@@ -97,7 +100,7 @@ impl Rule {
             | Self::DrillHistory
             | Self::Resources
             | Self::Files => FeatureLevel::V3,
-            Self::WorkQuarantines => FeatureLevel::V4,
+            Self::WorkQuarantines | Self::MemoryBudget => FeatureLevel::V4,
         }
     }
 

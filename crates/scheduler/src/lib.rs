@@ -64,7 +64,7 @@ pub use command::{
     RestoreCommand,
 };
 #[doc(hidden)]
-pub use decide::{Evaluated, Evaluations, ItemKeys, assign_exhaustively};
+pub use decide::{Evaluated, Evaluations, Growth, ItemKeys, Room, assign_exhaustively};
 #[doc(hidden)]
 pub use explain::{FlowReason, Shortage};
 #[doc(hidden)]

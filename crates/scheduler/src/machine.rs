@@ -47,6 +47,7 @@ pub struct State {
     pub(crate) removed: Vec<Arc<GraphRecord>>,
     pub(crate) garbage: Garbage,
     pub(crate) last_work: u64,
+    pub(crate) total_work: u64,
 }
 
 impl State {
@@ -61,7 +62,7 @@ impl State {
 
     pub(crate) fn from_core(core: Core) -> Self {
         let index = Index::rebuild(&core);
-        Self { core, index, removed: Vec::new(), garbage: Garbage::default(), last_work: 0 }
+        Self { core, index, removed: Vec::new(), garbage: Garbage::default(), last_work: 0, total_work: 0 }
     }
 
     /// Memory use of the indexes in bytes. They are not part of a snapshot. O(graphs).
@@ -131,10 +132,13 @@ impl State {
 
     /// Whether a timer is due at these times or the backlog has work, so that an entry is needed even without commands.
     pub fn is_due(&self, wall: WallTime, elapsed: Elapsed) -> bool {
-        self.index.timers.is_due(wall, elapsed)
-            || self.has_backlog()
-            || self.index.ready.is_moving()
-            || self.is_expiry_due(wall)
+        self.has_backlog() || self.is_due_besides_backlog(wall, elapsed)
+    }
+
+    /// Like [`Self::is_due`], for a caller that decides about the backlog itself.
+    #[doc(hidden)]
+    pub fn is_due_besides_backlog(&self, wall: WallTime, elapsed: Elapsed) -> bool {
+        self.index.timers.is_due(wall, elapsed) || self.index.ready.is_moving() || self.is_expiry_due(wall)
     }
 
     /// Looks up a graph by number.
@@ -298,5 +302,17 @@ impl State {
     /// The work units that the last entry spent. From feature level 2 on, this is the same on all replicas.
     pub fn last_work(&self) -> u64 {
         self.last_work
+    }
+
+    /// The work units of all entries since this state was created or loaded.
+    #[doc(hidden)]
+    pub fn total_work(&self) -> u64 {
+        self.total_work
+    }
+
+    /// Memory use of all graphs in bytes. O(graphs / 64), plus the changes since the last call.
+    #[doc(hidden)]
+    pub fn graph_bytes(&self) -> usize {
+        self.core.graphs.bytes(|graph| graph.bytes())
     }
 }

@@ -114,7 +114,7 @@ impl Trial {
     /// Applies the leader's verdicts and starts of children. Computing them is not timed, as it holds no lock.
     pub(super) fn evaluate(&mut self) {
         while self.state.has_evaluations() {
-            let done = self.state.evaluations(GraphNo(0), &[].into()).run(&Limits::default());
+            let done = self.state.evaluations(GraphNo(0), |_, _| false).run(&Limits::default());
             self.apply(done.into_iter().map(|one| Command::Flow(Box::new(one.command))).collect());
         }
     }

@@ -55,6 +55,8 @@ pub(super) struct Observations {
     pub(super) disk_stalled_for: Duration,
     pub(super) resources: Resources,
     pub(super) state_bytes: u64,
+    /// The size and id of the largest graph, if it is a cause of a shortage.
+    pub(super) largest_graph: Option<(u64, antfarm_model::Name)>,
     pub(super) setting_differences: Vec<String>,
     /// The settings in this queen's configuration file that are ignored because the cluster is at feature level 1.
     pub(super) inactive_settings: Vec<&'static str>,
@@ -193,8 +195,14 @@ fn low_disk(observed: &Observations) -> Option<Alarm> {
 fn quota(observed: &Observations) -> Option<Alarm> {
     let (member, demand) = (observed.member, Demand { state_bytes: observed.state_bytes, log_bytes: 0 });
     let (critical, effect) = effect(memory_pressure(&observed.resources, demand))?;
+    let largest =
+        observed.largest_graph.as_ref().map(|(bytes, id)| format!(", and graph {id} takes {}", format_size(*bytes)));
+    let is_reserve_open =
+        largest.is_some() && memory_pressure(&observed.resources, demand) == Pressure::RefuseSubmissions;
+    let effect = if is_reserve_open { "large graphs are held or refused" } else { effect };
+    let largest = largest.unwrap_or_default();
     let message = format!(
-        "the state takes {} of the {} allowed on queen {member}: {effect}; {MEMORY_REMEDY}",
+        "the state takes {} of the {} allowed on queen {member}{largest}: {effect}; {MEMORY_REMEDY}",
         format_size(observed.state_bytes),
         format_size(observed.resources.state_limit_bytes?)
     );

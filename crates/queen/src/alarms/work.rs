@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use antfarm_model::{CostClass, LogIndex};
-use antfarm_scheduler::{Explanation, ForagerState, InstanceId, Obstacle, Pending, Reason, State, explain};
+use antfarm_scheduler::{Explanation, ForagerState, Growth, InstanceId, Obstacle, Pending, Reason, State, explain};
 
 use super::backup::Overdue;
 use crate::metrics::ready_age::ReadyAge;
@@ -55,16 +55,20 @@ pub(super) async fn run(shared: &Shared) {
 
 fn scan(shared: &Shared, is_assigning: bool) -> WorkScan {
     let Some((liveness, now)) = shared.published_liveness() else { return WorkScan::default() };
-    let (policy, is_blocked) = (shared.settings.current().policy, shared.capacity.blocking_shortage().is_some());
+    let policy = shared.settings.current().policy;
     let before = shared.alarms.alarm_state().work.unassigned.clone();
     shared.replica.read(|state| {
         let (quarantined, keys) = (quarantined(state), state.request_counts().keyed);
         let mut work = WorkScan { undecided: undecided(state), quarantined, keys, ..WorkScan::default() };
         let mut foragers = state.foragers();
-        if is_blocked || !foragers.any(|one| one.state() == ForagerState::Ready && one.open_count() < one.slots) {
+        if !foragers.any(|one| one.state() == ForagerState::Ready && one.open_count() < one.slots) {
             return work;
         }
         for id in CostClass::ALL.into_iter().flat_map(|class| state.ready_fronts(class).take(MAX_QUEUES)) {
+            if state.graph(id.graph).is_some_and(|graph| shared.capacity.holds(state, graph, Growth::Attempt).is_some())
+            {
+                continue;
+            }
             let explanation = explain(state, &liveness, &policy, now, id);
             if let Some(explanation) = explanation.filter(|found| !waits_for_turn(&found.reason, is_assigning)) {
                 let waited = before.get(&id).map_or(Duration::ZERO, |(waited, _)| *waited + INTERVAL);

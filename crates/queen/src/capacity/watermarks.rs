@@ -1,7 +1,8 @@
 //! Pure functions that compare the size of the state with one queen's memory and disk.
 
 use antfarm_api::views::Resources;
-use antfarm_model::GraphDefinition;
+use antfarm_model::{GraphDefinition, Limits};
+use antfarm_scheduler::GraphRecord;
 
 const MIB: u64 = 1 << 20;
 
@@ -17,8 +18,8 @@ const GRAPH_BYTES: u64 = 2_304;
 /// The memory of a node, besides its encoded form.
 const NODE_BYTES: u64 = 64;
 
-/// The memory of an instance that has finished, besides its result.
-const INSTANCE_BYTES: u64 = 272;
+/// The memory of the longest failure that a forager reports. The attempt and its instance each keep the message.
+const FAILURE_BYTES: u64 = 10 << 10;
 
 /// The memory of one value in a document that is being parsed.
 const VALUE_BYTES: u64 = 40;
@@ -47,7 +48,8 @@ impl Demand {
 
     /// The memory and disk that a graph needs to run to completion, excluding results.
     pub(crate) fn of_graph(graph: &GraphDefinition, encoded_bytes: usize) -> Self {
-        let nodes: u64 = graph.nodes.iter().map(|node| NODE_BYTES + INSTANCE_BYTES * u64::from(node.instances())).sum();
+        let nodes: u64 =
+            graph.nodes.iter().map(|node| NODE_BYTES + GraphRecord::INSTANCE_BYTES * u64::from(node.instances())).sum();
         Self { state_bytes: GRAPH_BYTES + encoded_bytes as u64 + nodes, log_bytes: encoded_bytes as u64 }
     }
 
@@ -55,6 +57,16 @@ impl Demand {
     pub(crate) fn of_bundle(bytes: usize) -> Self {
         Self { state_bytes: bytes as u64, log_bytes: bytes as u64 }
     }
+}
+
+/// The memory that is reserved for each open attempt.
+pub(crate) fn attempt_bytes(limits: &Limits) -> u64 {
+    u64::from(limits.result_bytes).max(FAILURE_BYTES) + 2 * GraphRecord::INSTANCE_BYTES
+}
+
+/// How many results fit into a disk's headroom, in the log and in two snapshots.
+pub(super) fn attempts_on_disk(headroom: u64, attempt_bytes: u64) -> u64 {
+    (headroom / ((LOG_AMPLIFICATION + 2) * attempt_bytes.max(1))).max(1)
 }
 
 /// The default limit is a quarter of the spare memory: a queen holds two states while it installs a snapshot, and the

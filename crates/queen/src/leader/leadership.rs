@@ -19,6 +19,7 @@ use super::proposals::{Item, Origin, Proposals, Settled, fail_all};
 use super::quorum_check::QuorumCheck;
 use super::results::Report;
 use super::schedules::Schedules;
+use super::worker::Worker;
 use crate::proposal_queue::{ProposeFailure, Request};
 use crate::sessions::{FilesMessage, SessionId};
 
@@ -38,6 +39,7 @@ pub(super) struct Leadership {
     _clock_sync: ClockSync,
     schedules: Schedules,
     evaluator: Evaluator,
+    _outgrown: Worker,
 }
 
 /// Why a leadership must end.
@@ -65,6 +67,7 @@ impl Leadership {
             _clock_sync: ClockSync::start(&context.shared, context.clock.clone()),
             schedules: Schedules::start(context.clone()),
             evaluator: Evaluator::start(context.clone()),
+            _outgrown: Worker::start(&context, |context, _| super::outgrown::run(context)),
             context,
         }
     }
@@ -343,20 +346,28 @@ impl Leadership {
         Ok(())
     }
 
-    /// Whether an empty entry is needed to update the state's clocks: a timer is due or wall time was set back, and no
-    /// other proposal is queued or pending.
+    /// Whether an empty entry is needed to update the state's clocks: a timer or the backlog is due or wall time was
+    /// set back, and no other proposal is queued or pending.
     fn needs_clock_entry(&self) -> bool {
         let now = self.context.clock.now();
+        let room = self.planner.in_flight().room;
         self.proposals.is_idle()
-            && self.context.read(|state| state.is_due(now.wall, now.elapsed) || state.needs_rewind(now.wall))
+            && self.context.read(|state| {
+                state.is_due_besides_backlog(now.wall, now.elapsed)
+                    || room.map_or(state.has_backlog(), |room| room.allows_backlog(state))
+                    || state.needs_rewind(now.wall)
+            })
     }
 
     async fn propose(&mut self, number: u64, items: Vec<Item>) -> Result<(), LeadershipLoss> {
         let Context { shared, epoch, clock, .. } = &self.context;
         let now = clock.now();
-        // The rewind command goes last, because answers are matched to items by position.
-        let rewind = self.context.read(|state| state.needs_rewind(now.wall)).then_some(Command::RewindWall);
-        let commands = items.iter().flat_map(|item| item.commands.iter().cloned()).chain(rewind).collect();
+        // These commands go last, because answers are matched to items by position.
+        let added = self.context.read(|state| {
+            let backlog = self.planner.in_flight().room.and_then(|room| room.backlog_command(state));
+            backlog.into_iter().chain(state.needs_rewind(now.wall).then_some(Command::RewindWall))
+        });
+        let commands = items.iter().flat_map(|item| item.commands.iter().cloned()).chain(added).collect();
         let entry = Entry { epoch: *epoch, wall: now.wall, elapsed: now.elapsed, commands };
         match shared.replica.propose(&entry).await {
             Ok(pending) => {

@@ -4,7 +4,9 @@ use std::cell::LazyCell;
 use std::time::Duration;
 
 use antfarm_model::{Elapsed, Span};
-use antfarm_scheduler::{Budget, Command, Forager, InFlight, Liveness, Now, State, decide, foresee, mark_silent};
+use antfarm_scheduler::{
+    Budget, Command, Forager, Foreseen, InFlight, Liveness, Now, State, decide, foresee, mark_silent,
+};
 
 use super::context::Context;
 use super::lease::revoke_for;
@@ -96,17 +98,23 @@ impl Planner {
         context.read(|state| self.in_flight.add(number, state, &item.commands));
     }
 
+    /// Updates the room for further attempts. Returns how many the next decision may open at most.
+    fn observe(&mut self, context: &Context, state: &State) -> usize {
+        let (capacity, most) = (&context.shared.capacity, Budget::default().instances);
+        self.in_flight.room = capacity.observe(state, &context.settings.limits);
+        let on_disk = capacity.assignable(self.in_flight.assigned_count()).unwrap_or(0);
+        usize::try_from(on_disk).unwrap_or(most).min(most)
+    }
+
     fn decide(&mut self, context: &Context, liveness: &Liveness) -> Option<Item> {
         if !std::mem::take(&mut self.dirty) {
             return None;
         }
-        // Assign nothing during a memory or disk shortage. Every tick requests a decision, so assignments resume when
-        // the shortage ends.
-        let instances =
-            if context.shared.capacity.blocking_shortage().is_some() { 0 } else { Budget::default().instances };
-        let budget = Budget { instances, sweep: std::mem::take(&mut self.sweep) };
+        let sweep = std::mem::take(&mut self.sweep);
         let (now, policy) = (context.clock.now(), context.settings.policy);
         context.read(|state| {
+            // Every tick requests a decision, so assignments resume when a shortage ends.
+            let budget = Budget { instances: self.observe(context, state), sweep };
             self.permit_at = state.next_permit_after(now.elapsed);
             let mut commands = decide(state, &self.in_flight, now, liveness, &policy, budget);
             if !budget.sweep {
@@ -129,12 +137,15 @@ impl Planner {
     /// Assigns, in the same entry, the instances that `items` will make ready. This saves one commit per dependency
     /// level.
     fn assign_early(&mut self, context: &Context, liveness: &Liveness, number: u64, items: &[Item]) -> Option<Item> {
-        if items.is_empty() || context.shared.capacity.blocking_shortage().is_some() {
+        if items.is_empty() {
             return None;
         }
         let commands: Vec<&Command> = items.iter().flat_map(|item| &item.commands).collect();
         let now = context.clock.now();
         decision(context.read(|state| {
+            if self.observe(context, state) < Foreseen::MAX_INSTANCES {
+                return Vec::new();
+            }
             let foreseen = foresee(state, &self.in_flight, number, now, liveness, &commands);
             self.in_flight.add_foreseen(number, state, &foreseen);
             foreseen.commands

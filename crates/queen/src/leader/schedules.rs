@@ -17,8 +17,8 @@ use tokio::time::sleep;
 use super::context::Context;
 use super::proposals::COMMAND_BYTES;
 use super::worker::Worker;
-use crate::capacity::Reservation;
 use crate::capacity::watermarks::{Demand, format_size};
+use crate::capacity::{Capacity, Reservation};
 
 /// Maximum number of schedules handled in one log entry.
 const MAX_BATCH: usize = 128;
@@ -97,8 +97,8 @@ async fn run(context: Context, changed: Arc<Notify>) {
             }
             continue;
         }
-        let limits = context.settings.limits;
-        let planned = context.shared.env.blocking(move || plan(&pending, now, &limits)).await;
+        let (limits, capacity) = (context.settings.limits, context.shared.capacity.clone());
+        let planned = context.shared.env.blocking(move || plan(&pending, now, &limits, &capacity)).await;
         let count = planned.len();
         let (commands, _reservation) = admit(&context, planned).await;
         if commands.len() < count {
@@ -128,7 +128,7 @@ type Planned = (ScheduleCommand, Option<Demand>);
 
 /// Returns as many commands as fit in half an entry, and at least one if any is due. The rest are planned again for the
 /// next entry.
-fn plan(pending: &[PendingSchedule], now: WallTime, limits: &Limits) -> Vec<Planned> {
+fn plan(pending: &[PendingSchedule], now: WallTime, limits: &Limits, capacity: &Capacity) -> Vec<Planned> {
     let mut bytes = 0;
     let fits = |(command, _): &Planned| {
         let is_first = bytes == 0;
@@ -141,7 +141,10 @@ fn plan(pending: &[PendingSchedule], now: WallTime, limits: &Limits) -> Vec<Plan
     let starts = plans.iter().flat_map(|(pending, (_, runs))| {
         let (definition, bundle) = (pending.record().definition(), pending.record().bundle());
         runs.iter().map(move |&(run, time)| match build_graph(definition, bundle, run.kind, time, limits) {
-            Ok((graph, demand)) => (pending.start(run, Ok(graph.into())), Some(demand)),
+            Ok((graph, demand)) => match capacity.never_fits(demand.state_bytes) {
+                None => (pending.start(run, Ok(graph.into())), Some(demand)),
+                Some(cause) => (pending.start(run, Err(Arc::from(cause))), None),
+            },
             Err(cause) => (pending.start(run, Err(Arc::from(cause))), None),
         })
     });

@@ -9,7 +9,7 @@ use antfarm_storage::LogEngine;
 use antfarm_tls::Expiry;
 
 use super::page::Page;
-use crate::capacity::watermarks::{Demand, headroom};
+use crate::capacity::watermarks::{Demand, attempt_bytes, headroom};
 use crate::shared::Shared;
 
 pub(super) fn add(page: &mut Page, shared: &Shared, status: &ReplicaStatus) {
@@ -148,6 +148,9 @@ fn resources(page: &mut Page, shared: &Shared) {
     if let Some(bytes) = resources.state_limit_bytes {
         page.gauge("antfarm_state_limit_bytes", "State size above which submissions are refused.", bytes);
     }
+    let attempts = shared.replica.read(antfarm_scheduler::State::open_count) as u64;
+    let reserved = attempts * attempt_bytes(&shared.settings.current().limits);
+    page.gauge("antfarm_state_reserved_bytes", "Memory reserved for the results of open attempts.", reserved);
     if let Some(bytes) = resources.disk_free_bytes {
         page.gauge("antfarm_disk_free_bytes", "Free space on the data directory's file system.", bytes);
     }

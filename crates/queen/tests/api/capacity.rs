@@ -2,8 +2,11 @@
 
 use antfarm_api::{AlarmName, ProblemType, Reason};
 use antfarm_client::{Problem, Submitted};
-use antfarm_protocol::{FailureKind, Outcome, QueenMessage, TaskResult};
+use antfarm_model::FeatureLevel;
+use antfarm_protocol::{AttemptRef, FailureKind, Hello, JsonText, Outcome, QueenMessage, TaskResult};
+use antfarm_queen::Size;
 use antfarm_storage::{DiskSpace, LogEngine};
+use axum::http::Request;
 use futures_util::future::join_all;
 use serde_json::{Value, json};
 use tokio::time::sleep;
@@ -11,7 +14,7 @@ use tokio::time::sleep;
 use crate::alarms::{POLL_INTERVAL, is_ready, wait_until_cleared, wait_until_raised};
 use crate::cluster::{Cluster, refused};
 use crate::forager::{Forager, hello};
-use crate::producer::wait_for;
+use crate::producer::{send, wait_for};
 use crate::storage_failure::assigned;
 
 async fn submit(cluster: &Cluster, id: &str, nodes: Value) -> Result<Submitted, Problem> {
@@ -137,11 +140,99 @@ async fn a_sub_graph_without_room_waits_alone_and_fails_if_it_can_never_fit() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn oversized_sub_graphs_wait_if_their_failures_would_fill_the_state() {
-    let cluster = Cluster::of(1, &[("limits.state_bytes", "1MiB")]).await;
+async fn a_graph_whose_oversized_sub_graphs_fill_the_state_with_failures_fails_as_a_whole() {
+    let cluster = Cluster::of(1, &[("limits.state_bytes", "4MiB")]).await;
     let child = json!({"nodes": {"a": {"tool": "echo", "array": {"count": 100_000}}}});
-    submit(&cluster, "g", json!({"o": {"array": {"count": 3_000}, "graph": child}})).await.expect("it fits");
+    submit(&cluster, "g", json!({"o": {"array": {"count": 15_000}, "graph": child}})).await.expect("it fits");
     let client = cluster.client();
-    wait_for(async || client.explain("g", "o[0]").await.ok().filter(|it| it.reason() == Reason::OutOfCapacity)).await;
-    submit(&cluster, "other", nodes(100)).await.expect("there is still room");
+    wait_for(async || client.graph("g").await.ok().filter(|it| it.state == "failed")).await;
+    assert_eq!(client.explain("g", "o[14999]").await.expect("it exists").state, "skipped");
+    submit(&cluster, "other", nodes(10)).await.expect("there is still room");
+}
+
+async fn succeed(forager: &mut Forager, attempt: AttemptRef, bytes: usize) {
+    let result = JsonText::new(format!("\"{:bytes$}\"", attempt.index)).expect("it is JSON");
+    forager.send(TaskResult { attempt, outcome: Outcome::Succeeded { result } }).await;
+}
+
+/// The attempts that are assigned within a second.
+async fn assignments(forager: &mut Forager) -> Vec<AttemptRef> {
+    sleep(POLL_INTERVAL).await;
+    forager.heartbeat().await.1.into_iter().filter_map(assigned).collect()
+}
+
+#[tokio::test(start_paused = true)]
+async fn large_results_fail_only_their_own_graph_which_continues_under_a_higher_limit() {
+    let settings = [("limits.state_bytes", "2MiB"), ("lease.ttl", "10m"), ("lease.heartbeat", "200s")];
+    let mut cluster = Cluster::of(3, &settings).await;
+    let (mut forager, _) = Forager::registered(&cluster, Hello { slots: 200, ..hello("f") }).await;
+    submit(&cluster, "large", json!({"a": {"tool": "echo", "array": {"count": 100}}})).await.expect("it fits");
+    let (client, mut open, mut done) = (cluster.client(), assignments(&mut forager).await, 0);
+    let waits = client.explain("large", "a[99]").await.expect("it exists");
+    assert!(waits.explanation.contains("the results of 32 open attempts"), "{waits:?}");
+    submit(&cluster, "other", nodes(1_000)).await.expect_err("the room is reserved");
+    while !open.is_empty() {
+        for attempt in open {
+            succeed(&mut forager, attempt, 60_000).await;
+            done += 1;
+        }
+        open = assignments(&mut forager).await;
+    }
+    wait_for(async || client.graph("large").await.ok().filter(|it| it.state == "failed")).await;
+    let failed = client.explain("large", "a").await.expect("it exists");
+    assert!(failed.explanation.contains("about 6 MiB") && failed.explanation.contains("is 2 MiB"), "{failed:?}");
+    let alarm = wait_until_raised(&cluster, 1, AlarmName::Quota, Some(1)).await;
+    assert!(alarm.message.contains("graph large takes"), "{alarm:?}");
+    cluster.submit("small").await;
+    assert_eq!(assignments(&mut forager).await.len(), 1);
+
+    (1..=3).for_each(|queen| cluster.options(queen).state_bytes = Some(Size(16 << 20)));
+    cluster.cut_power().await;
+    let (mut forager, _) = Forager::registered(&cluster, Hello { slots: 200, ..hello("g") }).await;
+    let retry = send(&cluster, 1, Request::post("/v1/graphs/large/retry"), "{}").await;
+    assert!(retry.status().is_success(), "{retry:?}");
+    assert_eq!(assignments(&mut forager).await.len(), 100 - done);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_state_far_above_the_limit_does_not_grow_and_can_be_emptied() {
+    let mut cluster = Cluster::with_levels(&[FeatureLevel::V3], &[]).await;
+    submit(&cluster, "filler", nodes(3_000)).await.expect("there is no limit");
+    submit(&cluster, "asks", json!({"a": {"approval": {"prompt": "ok?"}}})).await.expect("it is valid");
+    cluster.submit("waits").await;
+    cluster.options(1).state_bytes = Some(Size(1 << 20));
+    cluster.cut_power().await;
+    let (mut forager, _) = Forager::registered(&cluster, hello("f")).await;
+    assert_eq!(assignments(&mut forager).await, []);
+    submit(&cluster, "new", nodes(1)).await.expect_err("there is no room");
+    for (bytes, status) in [(1_000, 507), (10, 200)] {
+        let (request, body) =
+            (Request::post("/v1/graphs/asks/nodes/a/approve"), json!({"value": "x".repeat(bytes)}));
+        assert_eq!(send(&cluster, 1, request, body.to_string()).await.status(), status);
+    }
+    cluster.client().cancel("filler").await.expect("cancel works");
+    cluster.client().delete_graph("filler").await.expect("delete works");
+    forager.receive_until(assigned).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_small_disk_limits_the_open_attempts() {
+    let cluster = Cluster::of(1, &[]).await;
+    set_free(&cluster, 1, 20);
+    sleep(POLL_INTERVAL).await;
+    let (mut forager, _) = Forager::registered(&cluster, Hello { slots: 200, ..hello("f") }).await;
+    submit(&cluster, "g", json!({"a": {"tool": "echo", "array": {"count": 100}}})).await.expect("it fits");
+    assert_eq!(assignments(&mut forager).await.len(), 52);
+    let waits = cluster.client().explain("g", "a[99]").await.expect("it exists");
+    assert!(waits.explanation.contains("the results of only 52 open attempts"), "{waits:?}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_scheduled_run_that_can_never_fit_fails_with_the_reason() {
+    let cluster = Cluster::of(1, &[("limits.state_bytes", "1MiB")]).await;
+    let schedule = "{cron: '0 0 1 1 *', graph: {nodes: {a: {tool: echo, array: {count: 100000}}}}}";
+    assert_eq!(send(&cluster, 1, Request::put("/v1/schedules/s"), schedule).await.status(), 201);
+    send(&cluster, 1, Request::post("/v1/schedules/s/trigger"), "").await;
+    let report = async || format!("{:?}", cluster.client().schedule_report("s").await);
+    wait_for(async || report().await.find("alone needs 26 MiB")).await;
 }

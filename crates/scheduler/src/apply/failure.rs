@@ -86,6 +86,11 @@ pub(super) enum Failure<'a> {
     MissingResultPointer { node: &'a str, pointer: &'a str },
     #[error("the sub-graph's result exceeds limits.result_bytes ({limit} bytes): select a smaller part, or use files")]
     ChildResultTooLarge { limit: usize },
+    #[error(
+        "the graph needs about {needed} MiB of the queens' memory, but limits.state_bytes is {limit} MiB: use fewer \
+         instances, pass large results as files, or raise the setting and retry the graph"
+    )]
+    Outgrown { needed: u64, limit: u64 },
 }
 
 impl<'a> Failure<'a> {

@@ -23,6 +23,8 @@ impl Step<'_> {
                 self.answer(instance, run, value.as_ref(), by, why)
             }
             FlowCommand::Cancel { graph, cleanup } => self.cancel_graph(graph, Some(cleanup)),
+            FlowCommand::Defer { ref graphs } => Ok(self.skip_backlogs(graphs)),
+            FlowCommand::Outgrown { instance, run, needed, limit } => self.fail_outgrown(instance, run, needed, limit),
         }
     }
 

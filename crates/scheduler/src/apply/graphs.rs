@@ -66,7 +66,11 @@ impl Step<'_> {
             GraphPhase::Running | GraphPhase::Paused if halted_by == Some(InstanceState::Expired) => {
                 GraphState::Expired
             }
-            GraphPhase::Running | GraphPhase::Paused if any(InstanceState::Failed) => GraphState::Failed,
+            GraphPhase::Running | GraphPhase::Paused
+                if any(InstanceState::Failed) || halted_by == Some(InstanceState::Failed) =>
+            {
+                GraphState::Failed
+            }
             GraphPhase::Running | GraphPhase::Paused if any(InstanceState::Expired) => GraphState::Expired,
             GraphPhase::Running | GraphPhase::Paused => GraphState::Succeeded,
         };

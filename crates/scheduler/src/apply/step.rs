@@ -71,8 +71,9 @@ impl<'a> Step<'a> {
     /// Refreshes the indexes that only decisions and dispatch read, and returns the entry's events.
     pub(super) fn finish(mut self) -> Vec<Event> {
         self.store_deferred();
-        let State { core, index, garbage, last_work, .. } = self.state;
+        let State { core, index, garbage, last_work, total_work, .. } = self.state;
         *last_work = self.work.spent;
+        *total_work += self.work.spent;
         self.changed.sort_unstable();
         self.changed.dedup();
         for forager in self.changed.iter().filter_map(|forager| core.foragers.get(forager)) {

@@ -48,7 +48,10 @@ impl Step<'_> {
                 FlowCommand::Answer { instance, value: None, .. } => {
                     Some(("node_rejected", self.instance_path(*instance)?))
                 }
-                FlowCommand::Verdict { .. } | FlowCommand::StartChild { .. } => None,
+                FlowCommand::Verdict { .. }
+                | FlowCommand::StartChild { .. }
+                | FlowCommand::Defer { .. }
+                | FlowCommand::Outgrown { .. } => None,
             },
             Command::PauseGraph { graph } => of_graph("graph_paused", *graph),
             Command::ResumeGraph { graph } | Command::Restore(RestoreCommand::Resume { graph, .. }) => {

@@ -4,7 +4,7 @@
 //! level. A cost must never depend on anything that differs after a snapshot is loaded, such as shared chunks or stale
 //! timers.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 
 use antfarm_model::GraphNo;
@@ -44,6 +44,8 @@ pub(super) struct Work {
     running: bool,
     /// Tasks to append to their graphs' backlogs.
     deferred: Vec<(GraphNo, Task)>,
+    /// The graphs whose backlog this entry leaves alone.
+    skipped: BTreeSet<GraphNo>,
 }
 
 impl Step<'_> {
@@ -108,6 +110,16 @@ impl Step<'_> {
         }
     }
 
+    /// Puts a task ahead of its graph's backlog, without running it.
+    pub(super) fn put_first(&mut self, graph: GraphNo, task: Task) {
+        Arc::make_mut(self.state.core.backlog.tasks.entry(graph).or_default()).push_front(task);
+    }
+
+    pub(super) fn skip_backlogs(&mut self, graphs: &[GraphNo]) -> Reply {
+        self.work.skipped.extend(graphs);
+        Reply::Done
+    }
+
     pub(super) fn store_deferred(&mut self) {
         for (graph, task) in std::mem::take(&mut self.work.deferred) {
             Arc::make_mut(self.state.core.backlog.tasks.entry(graph).or_default()).push_back(task);
@@ -125,7 +137,7 @@ impl Step<'_> {
     pub(super) fn run_backlog(&mut self) {
         self.store_deferred();
         while self.can_afford(1)
-            && let Some((graph, tasks)) = self.state.core.backlog.take_next()
+            && let Some((graph, tasks)) = self.state.core.backlog.take_next(&self.work.skipped)
         {
             self.work.tasks = tasks;
             self.run_slice(graph);

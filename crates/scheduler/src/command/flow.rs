@@ -52,6 +52,23 @@ pub enum FlowCommand {
         /// Whether the nodes with `when: always` still run. `false` also stops a clean-up that has begun.
         cleanup: bool,
     },
+    /// Keeps this entry from continuing the backlog of graphs that have no room to grow. Later entries are unaffected.
+    Defer {
+        /// The graphs.
+        graphs: Vec<GraphNo>,
+    },
+    /// Fails a graph that cannot fit into the queens' memory, whatever its `on_failure`. Refused while it has an open
+    /// attempt.
+    Outgrown {
+        /// An unstarted instance, which fails with the reason.
+        instance: InstanceId,
+        /// The graph's run.
+        run: u32,
+        /// The leader's estimate of the graph's final size, in bytes.
+        needed: u64,
+        /// `limits.state_bytes`.
+        limit: u64,
+    },
 }
 
 impl FlowCommand {
@@ -61,7 +78,8 @@ impl FlowCommand {
             Self::Verdict { verdict: Err(why), .. } | Self::StartChild { child: Err(why), .. } => why.len(),
             Self::StartChild { child: Ok(encoded), .. } => encoded.len(),
             Self::Answer { value, by, why, .. } => value.as_deref().map_or(0, str::len) + by.len() + why.len(),
-            Self::Verdict { .. } | Self::Cancel { .. } => 0,
+            Self::Defer { graphs } => 9 * graphs.len(),
+            Self::Verdict { .. } | Self::Cancel { .. } | Self::Outgrown { .. } => 0,
         }
     }
 }

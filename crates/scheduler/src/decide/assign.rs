@@ -57,7 +57,7 @@ fn fill<'a>(
     placer: &mut Placer<'a>,
     turns: &mut Turns,
 ) {
-    while assignments.instances < budget {
+    while assignments.instances < budget && !placer.memory.is_exhausted() {
         let next = turns.order().into_iter().find_map(|class| {
             if queues.iter().any(ClassQueue::blocks_prefetching) {
                 return None;

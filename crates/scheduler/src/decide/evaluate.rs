@@ -1,7 +1,6 @@
 //! Evaluates conditions and compiles sub-graphs. Only the leader does this, and logs the outcome, so `apply` depends on
 //! neither the CEL library nor the document compiler.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use antfarm_model::condition::{Bound, Condition, MAX_COST, MAX_INPUT_BYTES};
@@ -41,14 +40,22 @@ impl State {
         Wait::OF_LEADER.into_iter().any(|wait| self.waiting_graphs(wait, GraphNo(0)).next().is_some())
     }
 
-    /// One round of work, taken round robin from the graphs after `served`. It starts no child in a `held` graph.
+    /// Whether a graph waits for the backlog, a verdict or the start of a child.
     #[doc(hidden)]
-    pub fn evaluations(&self, served: GraphNo, held: &BTreeSet<GraphNo>) -> Evaluations {
+    pub fn has_bookkeeping(&self, graph: GraphNo) -> bool {
+        self.core.backlog.tasks.contains_key(&graph)
+            || Wait::OF_LEADER.into_iter().any(|wait| self.index.waits.count(wait, Some(graph)) > 0)
+    }
+
+    /// One round of work, taken round robin from the graphs after `served`. `is_held` gets a graph and
+    /// whether the work is the start of a child.
+    #[doc(hidden)]
+    pub fn evaluations(&self, served: GraphNo, is_held: impl Fn(&GraphRecord, bool) -> bool) -> Evaluations {
         let mut graphs = Vec::new();
         for wait in Wait::OF_LEADER {
             let earlier = self.waiting_graphs(wait, GraphNo(0)).take_while(|graph| graph.no <= served);
             let all = self.waiting_graphs(wait, GraphNo(served.0.saturating_add(1))).chain(earlier);
-            let all = all.filter(|graph| wait != Wait::ChildStart || !held.contains(&graph.no));
+            let all = all.filter(|graph| !is_held(graph, wait == Wait::ChildStart));
             graphs.extend(all.take(MAX_GRAPHS).map(|graph| (graph, wait)));
         }
         graphs.sort_by_key(|(graph, _)| (graph.no <= served, graph.no));

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use antfarm_model::{CostClass, ForagerNo, GraphNo, NodeNo, Resources, ToolNo};
 
+use super::room::Room;
 use super::speculation::Foreseen;
 use crate::command::{Command, LeaseCommand, ResourceCommand};
 use crate::machine::State;
@@ -50,6 +51,9 @@ pub struct InFlight {
     last_assigned: Option<ForagerNo>,
     /// For each forager, the number of proposals that change its liveness or registration.
     touched: BTreeMap<ForagerNo, usize>,
+    /// The memory that these proposals and further decisions share; `None` if it is unlimited.
+    #[doc(hidden)]
+    pub room: Option<Room>,
 }
 
 #[derive(Debug, Default)]
@@ -206,6 +210,17 @@ impl InFlight {
 
     pub(crate) fn is_assigned(&self, id: &InstanceId) -> bool {
         self.assigned.contains(id)
+    }
+
+    /// The number of attempts that the proposals open.
+    #[doc(hidden)]
+    pub fn assigned_count(&self) -> u64 {
+        self.assigned.len() as u64
+    }
+
+    pub(crate) fn assigned_in(&self, graph: GraphNo) -> u64 {
+        let from = self.assigned.range(InstanceId { graph, node: NodeNo(0), index: 0 }..);
+        from.take_while(|id| id.graph == graph).count() as u64
     }
 
     pub(crate) fn taken(&self, forager: ForagerNo) -> [u32; CLASSES] {

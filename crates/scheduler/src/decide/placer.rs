@@ -16,6 +16,7 @@ use super::Now;
 use super::in_flight::InFlight;
 use super::liveness::Liveness;
 use super::permits::Permits;
+use super::room::Reserver;
 use crate::index::{Capacity, PoolId, SubqueueId};
 use crate::machine::State;
 use crate::state::{CLASSES, ClosedAttempt, Ending, FileSupport, Forager, InstanceId};
@@ -46,6 +47,7 @@ pub(super) struct Placer<'a> {
     pub(super) in_flight: &'a InFlight,
     pub(super) now: Now,
     pub(super) permits: Permits<'a>,
+    pub(super) memory: Reserver<'a>,
     /// Whether to ignore the pools and visit every subqueue, which only tests do.
     pub(super) is_exhaustive: bool,
     liveness: &'a Liveness,
@@ -82,6 +84,7 @@ impl<'a> Placer<'a> {
             in_flight,
             now,
             permits: Permits::new(state, in_flight, now.elapsed),
+            memory: Reserver::new(state, in_flight),
             is_exhaustive: false,
             liveness,
             liveness_changes,
@@ -158,7 +161,7 @@ impl<'a> Placer<'a> {
         if self.state.restore_wait(id, self.now.elapsed).is_some() {
             return Place::Full; // the rest of the subqueue uses the same tool, so it waits too
         }
-        if self.state.graph_restore_wait(id.graph, self.now.elapsed).is_some() {
+        if self.state.graph_restore_wait(id.graph, self.now.elapsed).is_some() || !self.memory.allows(id.graph) {
             return Place::SkipGraph;
         }
         if subqueue.size.is_some() {
@@ -185,6 +188,7 @@ impl<'a> Placer<'a> {
         };
         if let Place::At(no) = place {
             self.permits.take(subqueue);
+            self.memory.take(id.graph);
             self.take(class, no);
         }
         place

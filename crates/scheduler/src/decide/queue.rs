@@ -116,6 +116,7 @@ impl<'a> Queue<'a> {
             && subqueue.size.is_none()
             && let Some(head) = waiting.peek()
             && placer.permits.allow(subqueue)
+            && placer.memory.allows(head.instance.graph)
             && placer.would_starve(self.class, subqueue)
         {
             need_slots.insert(at, *head);
@@ -127,12 +128,15 @@ impl<'a> Queue<'a> {
         let head = waiting.peek().copied();
         if let Some(need_slots) = self.need_slots.as_mut().filter(|_| subqueue.size.is_some()) {
             // Instances with a request are never prefetched. They hold up others only if a slot is all they lack.
-            need_slots.extend(head.filter(|_| placer.has_place(self.class, subqueue)).map(|head| (at, head)));
+            let waits =
+                |head: &QueueItem| placer.memory.allows(head.instance.graph) && placer.has_place(self.class, subqueue);
+            need_slots.extend(head.filter(waits).map(|head| (at, head)));
             return;
         }
         self.heads.extend(head.map(|head| Reverse((head, at))));
         let Some(need_slots) = &mut self.need_slots else { return };
         if let Some(head) = head
+            && placer.memory.allows(head.instance.graph)
             && placer.state.needs_slot(head.instance.graph, head.instance.node)
             && placer.permits.allow(subqueue)
         {

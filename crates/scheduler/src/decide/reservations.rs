@@ -12,6 +12,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use antfarm_model::{CostClass, Elapsed, ForagerNo, GraphNo, Resources, ToolNo};
 use antfarm_planted::{Bug, planted};
 
+use super::room::{Growth, Room};
 use super::{InFlight, Liveness, Now};
 use crate::command::{Command, ResourceCommand};
 use crate::index::SubqueueId;
@@ -51,6 +52,9 @@ pub(super) fn is_assignable(state: &State, in_flight: &InFlight, now: Now, id: I
         && !in_flight.is_assigned(&id)
         && state.graph(id.graph).and_then(|graph| graph.shape().deadline(id.node)).is_none_or(|at| at > now.wall)
         && state.restore_wait(id, now.elapsed).or(state.graph_restore_wait(id.graph, now.elapsed)).is_none()
+        // Room that attempts have reserved comes back by itself, so only the state's size ends a reservation.
+        && !(in_flight.room.zip(state.graph(id.graph)))
+            .is_some_and(|(room, graph)| Room { attempts: 0, ..room }.holds(state, graph, Growth::Attempt))
 }
 
 struct Planner<'a> {

@@ -21,9 +21,6 @@ use crate::state::{GraphPhase, GraphRecord, InstanceId, Instances, Shape};
 /// Larger graphs are not assigned speculatively, because decoding them takes longer than waiting for the next entry.
 const MAX_GRAPH_BYTES: usize = 4_096;
 
-/// Maximum number of instances assigned speculatively per entry.
-const MAX_INSTANCES: usize = 256;
-
 /// Maximum number of edges followed per entry.
 const MAX_EDGES: usize = 4_096;
 
@@ -37,6 +34,12 @@ pub struct Foreseen {
     pub commands: Vec<Command>,
     /// The cost class of each assigned node, whose graph may not be in the state yet.
     pub(crate) classes: BTreeMap<(GraphNo, NodeNo), CostClass>,
+}
+
+impl Foreseen {
+    /// Maximum number of instances assigned speculatively per entry.
+    #[doc(hidden)]
+    pub const MAX_INSTANCES: usize = 256;
 }
 
 /// A node that the entry being proposed will make ready.
@@ -169,7 +172,7 @@ impl Speculation<'_> {
             return;
         }
         for instance in (Instances { graph, node, start: 0, len: spec.instances() }).iter() {
-            if self.assignments.len() == MAX_INSTANCES {
+            if self.assignments.len() == Foreseen::MAX_INSTANCES {
                 return;
             }
             let Place::At(forager) = self.placer.place(class, &subqueue, instance) else { return };

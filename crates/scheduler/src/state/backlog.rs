@@ -100,9 +100,9 @@ impl Backlog {
     pub(crate) const DEFAULT_BUDGET: u32 = 1 << 17;
 
     /// Removes and returns the tasks of the next graph in the round robin.
-    pub(crate) fn take_next(&mut self) -> Option<(GraphNo, VecDeque<Task>)> {
+    pub(crate) fn take_next(&mut self, skipped: &BTreeSet<GraphNo>) -> Option<(GraphNo, VecDeque<Task>)> {
         let later = self.tasks.range(GraphNo(self.served.0.saturating_add(1))..);
-        self.served = *later.chain(&self.tasks).next()?.0;
+        self.served = *later.chain(&self.tasks).find(|(graph, _)| !skipped.contains(graph))?.0;
         Some((self.served, Arc::unwrap_or_clone(self.tasks.remove(&self.served)?)))
     }
 

@@ -285,6 +285,16 @@ impl GraphRecord {
         self.progress.get(node.0 as usize)
     }
 
+    /// Whether only the graph's handlers or its clean-up may still run.
+    pub(crate) fn is_ending(&self) -> bool {
+        self.cleaning_up || self.stopped_by.is_some()
+    }
+
+    /// Whether an instance waits for the result of an attempt.
+    pub(crate) fn has_running(&self) -> bool {
+        self.counts.of(InstanceState::Assigned) + self.counts.of(InstanceState::Running) > 0
+    }
+
     /// Whether any instance can still change state.
     pub(crate) fn has_unfinished(&self) -> bool {
         let unfinished = [InstanceState::Assigned, InstanceState::Running, InstanceState::NeedsDecision];

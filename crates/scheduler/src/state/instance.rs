@@ -291,6 +291,13 @@ impl Instance {
         if self.state == InstanceState::Succeeded { self.text.as_ref() } else { None }
     }
 
+    /// Whether the instance is unfinished, and neither an attempt nor a child works on it.
+    pub(crate) fn is_unstarted(&self) -> bool {
+        matches!(self.state, InstanceState::Waiting | InstanceState::Ready)
+            && self.stage != super::Stage::InChild
+            && self.open.is_empty()
+    }
+
     /// Whether the instance needs a decision about an attempt that was closed without proof that its program has ended.
     pub(crate) fn may_still_run(&self) -> bool {
         self.state == InstanceState::NeedsDecision && self.closed.last().is_some_and(|last| !last.ending.is_proven())

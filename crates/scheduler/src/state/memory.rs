@@ -1,17 +1,17 @@
 //! Estimates the state's memory use from its contents.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use antfarm_model::{ToolNo, label_bytes};
 
-use super::Core;
 use super::forager::{Attempt, ForagerRecord};
 use super::gate::Gate;
 use super::graph::GraphRecord;
-use super::ids::AttemptId;
-use super::instance::Instance;
+use super::ids::{AttemptId, InstanceId};
+use super::instance::{Instance, InstanceState};
 use super::shape::Shape;
 use super::tombstone::GraphSummary;
+use super::{Core, Template};
 use crate::collections::{COUNTERS, allocated, of_entries, of_map, of_set, of_shared, of_text};
 
 /// Memory use of the stored state in bytes. O(chunks + tombstones), plus the chunks changed since the last call.
@@ -53,6 +53,46 @@ fn of_answer(answer: &super::ApprovalAnswer) -> usize {
 }
 
 impl GraphRecord {
+    /// The memory of an instance that has finished, besides its result.
+    #[doc(hidden)]
+    pub const INSTANCE_BYTES: u64 = 272;
+
+    /// Estimates the bytes that the unfinished instances will add. Each is taken to be like the finished ones of its
+    /// node, or of the same node in other children. O(instances), plus the lists that are known but not expanded.
+    pub(crate) fn expected_growth(&self) -> u64 {
+        #[derive(Default)]
+        struct Sample {
+            finished: u64,
+            bytes: u64,
+            unfinished: u64,
+        }
+        let mut samples: BTreeMap<_, Sample> = BTreeMap::new();
+        for (node, _) in self.shape.nodes() {
+            let parent = self.shape.owner(node).map(|child| self.shape.local_name(child.origin.node));
+            let sample = samples.entry((parent, self.shape.local_name(node))).or_default();
+            for equal in self.equal_ranges(&self.all_of(node)) {
+                let Some(first) = self.instance(node, equal.start) else { continue };
+                if first.state.is_final() {
+                    sample.finished += u64::from(equal.len);
+                    sample.bytes += first.history_bytes() as u64;
+                } else if !self.forbids_start(node) {
+                    let items = || Template::new(self, node, self)?.item_count().ok()?;
+                    let items = if self.array_len(node).is_none() { items() } else { None };
+                    sample.unfinished += items.map_or(equal.len.into(), |items| items as u64);
+                }
+            }
+        }
+        samples.values().map(|it| it.unfinished * (it.bytes / it.finished.max(1)).max(Self::INSTANCE_BYTES)).sum()
+    }
+
+    /// The instance that best stands for the work that a held graph cannot start. O(instances).
+    pub(crate) fn first_unstarted(&self) -> Option<InstanceId> {
+        let rank = |(id, one): &(InstanceId, &Instance)| {
+            (self.shape.is_handler(id.node), self.shape.options(id.node).optional, one.state != InstanceState::Ready)
+        };
+        self.each_instance().filter(|(_, one)| one.is_unstarted()).min_by_key(rank).map(|(id, _)| id)
+    }
+
     /// Memory use in bytes. O(chunks), plus the changes since the last call.
     #[doc(hidden)]
     pub fn bytes(&self) -> usize {

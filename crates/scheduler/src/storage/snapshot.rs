@@ -23,8 +23,8 @@ use crate::command::CodecError;
 use crate::levels::Rule;
 use crate::machine::State;
 use crate::state::{
-    AttemptId, ClusterUid, Core, Drill, DrillHistory, ForagerRecord, GraphSummary, Instance, Limiter, NodeProgress,
-    Position, RequestsRecord, Restore, Settings, Tombstone, ToolRecord, Turns, Upload, of_core,
+    AttemptId, ClusterUid, Core, Drill, DrillHistory, ForagerRecord, GraphRecord, GraphSummary, Instance, Limiter,
+    NodeProgress, Position, RequestsRecord, Restore, Settings, Tombstone, ToolRecord, Turns, Upload, of_core,
 };
 use crate::storage::codec;
 pub(crate) use additions::{AccessRecord, LeaseRecord, SchedulesRecord};
@@ -140,6 +140,18 @@ impl Snapshot {
         of_core(&self.0)
     }
 
+    /// The part of [`Self::bytes`] that the graphs take.
+    #[doc(hidden)]
+    pub fn graph_bytes(&self) -> usize {
+        self.0.graphs.bytes(|graph| graph.bytes())
+    }
+
+    /// All graphs, in submission order.
+    #[doc(hidden)]
+    pub fn graphs(&self) -> impl Iterator<Item = &GraphRecord> {
+        self.0.graphs.values().map(Arc::as_ref)
+    }
+
     /// The encoded records, in the order that [`State::load`] expects.
     pub fn records(&self) -> impl Iterator<Item = Vec<u8>> + Send + '_ {
         records(&self.0).map(|record| codec::encode_record(&record))
@@ -164,7 +176,7 @@ fn records(core: &Core) -> Records<'_> {
         leading_records(core),
         Box::new(FilesRecord::bundle_parts(core).map(Record::Files)),
         Box::new(core.requests.records().map(Record::Requests)),
-        Box::new(core.graphs.values().flat_map(|graph| graph_records(graph))),
+        Box::new(core.graphs.values().flat_map(|graph| graph_records(graph, core.follows(Rule::MemoryBudget)))),
         Box::new(BacklogRecord::all(core).map(Record::Backlog)),
         Box::new(SchedulesRecord::all(core).map(Record::Schedules)),
         Box::new(std::iter::once(Record::End)),
@@ -347,7 +359,7 @@ fn take(core: &mut Core, partial: &mut Option<(GraphHead, GraphBody)>, record: R
                 body.instances.push(one);
             }
         }
-        Record::Workflow(record) if core.follows(Rule::Workflows) => partial.as_mut()?.1.add(record),
+        Record::Workflow(record) if core.follows(Rule::Workflows) => partial.as_mut()?.1.add(record)?,
         Record::Workflow(_) => return None,
         Record::GraphEnd => {
             let (head, body) = partial.take()?;

@@ -41,6 +41,7 @@ mod lingering;
 mod masking;
 mod members;
 mod memory;
+mod memory_budget;
 mod not_before;
 mod outages;
 mod placement;

@@ -62,7 +62,7 @@ impl Pipeline {
     }
 
     pub(crate) fn evaluations(&self) -> Vec<Command> {
-        let done = self.cluster.state.evaluations(GraphNo(0), &[].into()).run(&antfarm_model::Limits::default());
+        let done = self.cluster.state.evaluations(GraphNo(0), |_, _| false).run(&antfarm_model::Limits::default());
         done.into_iter().map(|one| Command::Flow(Box::new(one.command))).collect()
     }
 

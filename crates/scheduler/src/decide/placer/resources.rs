@@ -48,7 +48,9 @@ impl Placer<'_> {
         let foragers: BTreeSet<ForagerNo> = allocations.satisfied.iter().chain(freed).copied().collect();
         for (no, reservation) in foragers.into_iter().filter_map(|no| Some((no, allocations.reserved.get(&no)?))) {
             let (id, request) = (reservation.instance, &reservation.request);
-            let waits = reserved.placed.len() < budget && is_assignable(state, self.in_flight, self.now, id);
+            let waits = reserved.placed.len() < budget
+                && is_assignable(state, self.in_flight, self.now, id)
+                && self.memory.allows(id.graph);
             let Some(shape) = state.graph(id.graph).filter(|_| waits).map(|graph| &graph.shape) else { continue };
             let (class, subqueue) = (shape.tool(id.node).class, SubqueueId::of(shape, id.graph, id.node));
             if !request.fits(&self.unallocated(self.ledger(), no)) || !self.permits.allow(&subqueue) {
@@ -58,6 +60,7 @@ impl Placer<'_> {
             let usable = self.may_take(class, &subqueue, no).then_some(no);
             if let Place::At(no) = self.choose(class, &subqueue, id, no, usable.into_iter()) {
                 self.ledger.get_mut().map(|ledger| ledger.served.insert(id));
+                self.memory.take(id.graph);
                 self.take_request(class, &subqueue, no, request);
                 reserved.placed.push((class, no, id));
             }
@@ -99,6 +102,7 @@ impl Placer<'_> {
             (_, _) => self.choose(class, subqueue, id, first, in_order),
         };
         if let Place::At(no) = place {
+            self.memory.take(id.graph);
             self.take_request(class, subqueue, no, &request);
         }
         place

@@ -258,6 +258,7 @@ impl Frozen<Record> for RecordV3 {
                 WorkflowRecord::Controls(_)
                 | WorkflowRecord::Retried { .. }
                 | WorkflowRecord::MaxParallel(_)
+                | WorkflowRecord::Repeat { .. }
                 | WorkflowRecord::Requires(_),
             ) => false,
         }

@@ -64,7 +64,12 @@ fn add_bundle(hash: &mut Sha256, bundle: &StoredBundle) {
 
 fn add_instances(hash: &mut Sha256, instances: &Chunked<Instance>) {
     hash.update((instances.len() as u64).to_le_bytes());
-    instances.digests(|chunk| sha256(&codec::instance_bytes(chunk))).for_each(|digest| hash.update(digest));
+    let of_chunk = |chunk: &[Instance]| {
+        let mut hash = Sha256::new();
+        codec::write_instances(chunk, &mut |bytes| hash.update(bytes));
+        hash.finalize().into()
+    };
+    instances.digests(of_chunk).for_each(|digest| hash.update(digest));
 }
 
 fn add_record(hash: &mut Sha256, record: &Record) {

@@ -19,6 +19,9 @@ use crate::state::{
 /// The approximate size limit of a record. A single element may exceed it.
 pub(super) const RECORD_BYTES: usize = 1 << 20;
 
+/// A smaller instance is not worth a `Repeat` record.
+const MIN_REPEATED_BYTES: usize = 512;
+
 #[derive(Debug)]
 pub(crate) struct GraphHead {
     pub(crate) no: GraphNo,
@@ -34,12 +37,18 @@ pub(crate) struct GraphHead {
     pub(crate) tools: Vec<ToolUse>,
 }
 
-/// The parts of a graph that feature levels 2 and 3 add.
+/// The parts of a graph that feature levels after 1 add.
 #[derive(Debug)]
 pub(crate) enum WorkflowRecord {
     Controls(Vec<(NodeNo, Control)>),
-    Retried { run: u32, at: WallTime },
-    Expanded { node: NodeNo, instances: Vec<Instance> },
+    Retried {
+        run: u32,
+        at: WallTime,
+    },
+    Expanded {
+        node: NodeNo,
+        instances: Vec<Instance>,
+    },
     Gates(Vec<Gate>),
     MaxParallel(u32),
     Requires(Vec<(NodeNo, Arc<Labels>)>),
@@ -48,6 +57,11 @@ pub(crate) enum WorkflowRecord {
     Bundle(ContentDigest),
     Files(Vec<(NodeNo, Arc<NodeFiles>)>),
     Flow(FlowRecord),
+    /// `count` more copies of the last instance of the graph, or of its expanded `node`.
+    Repeat {
+        node: Option<NodeNo>,
+        count: u32,
+    },
 }
 
 impl WorkflowRecord {
@@ -62,21 +76,44 @@ impl WorkflowRecord {
     }
 }
 
-pub(super) fn graph_records(graph: &GraphRecord) -> Records<'_> {
-    let expanded = graph.expanded.iter().flat_map(|(&node, all)| {
-        pieces(all.iter().cloned(), size_of_instance).map(move |instances| WorkflowRecord::Expanded { node, instances })
-    });
+pub(super) fn graph_records(graph: &GraphRecord, may_repeat: bool) -> Records<'_> {
+    let expanded = graph.expanded.iter().flat_map(move |(&node, all)| instance_records(all, Some(node), may_repeat));
     let gates = pieces(graph.gates.iter().cloned(), |gate| 8 + 10 * gate.failures.len()).map(WorkflowRecord::Gates);
     concat([
         Box::new(std::iter::once(Record::Graph(GraphHead::of(graph)))),
         Box::new(node_records(&graph.shape)),
         Box::new(pieces(graph.progress.iter().copied(), |_| size_of::<NodeProgress>()).map(Record::Progress)),
-        Box::new(pieces(graph.instances.iter().cloned(), size_of_instance).map(Record::Instances)),
-        Box::new(WorkflowRecord::of_head(graph).chain(expanded).chain(gates).map(Record::Workflow)),
+        instance_records(&graph.instances, None, may_repeat),
+        Box::new(WorkflowRecord::of_head(graph).map(Record::Workflow)),
+        Box::new(expanded),
+        Box::new(gates.map(Record::Workflow)),
         Box::new(WorkflowRecord::restored(graph)),
         Box::new(FlowRecord::of_children(graph).chain(FlowRecord::of_requests(graph)).map(Record::from)),
         Box::new(std::iter::once(Record::GraphEnd)),
     ])
+}
+
+/// Equal adjacent instances share memory. Unless they are repeated here too, a small state can fill a disk.
+fn instance_records(all: &Chunked<Instance>, node: Option<NodeNo>, may_repeat: bool) -> Records<'_> {
+    let is_repeat = move |at: usize| {
+        let is_large = |one: &&Instance| may_repeat && at > 0 && size_of_instance(one) >= MIN_REPEATED_BYTES;
+        all.get(at).filter(is_large).is_some_and(|one| Some(one) == all.get(at - 1))
+    };
+    let mut next = 0;
+    Box::new(std::iter::from_fn(move || {
+        let count = (next..all.len()).take_while(|at| is_repeat(*at)).count();
+        if count > 0 {
+            next += count;
+            return Some(Record::Workflow(WorkflowRecord::Repeat { node, count: u32::try_from(count).ok()? }));
+        }
+        let distinct = (next..all.len()).take_while(|at| !is_repeat(*at)).filter_map(|at| all.get(at).cloned());
+        let instances = pieces(distinct, size_of_instance).next()?;
+        next += instances.len();
+        Some(match node {
+            Some(node) => Record::Workflow(WorkflowRecord::Expanded { node, instances }),
+            None => Record::Instances(instances),
+        })
+    }))
 }
 
 pub(super) fn node_records(shape: &Shape) -> impl Iterator<Item = Record> + Send + '_ {
@@ -157,8 +194,14 @@ pub(super) struct GraphBody {
 }
 
 impl GraphBody {
-    pub(super) fn add(&mut self, record: WorkflowRecord) {
+    pub(super) fn add(&mut self, record: WorkflowRecord) -> Option<()> {
         match record {
+            WorkflowRecord::Repeat { node, count } => {
+                let all = if let Some(node) = node { self.expanded.get_mut(&node)? } else { &mut self.instances };
+                let last =
+                    all.get(all.len().checked_sub(1)?).filter(|_| count <= GraphDefinition::MAX_INSTANCES)?.clone();
+                all.push_copies(&last, count as usize);
+            }
             WorkflowRecord::Controls(controls) => self.controls.extend(controls),
             WorkflowRecord::ItemKeys => self.item_keys = true,
             WorkflowRecord::MaxParallel(most) => self.constraints.max_parallel = Some(most),
@@ -175,6 +218,7 @@ impl GraphBody {
             WorkflowRecord::Restored(record) => self.restored.push(record),
             WorkflowRecord::Gates(gates) => gates.into_iter().for_each(|gate| self.gates.push(gate)),
         }
+        Some(())
     }
 
     /// Builds the graph from its records. Returns `None` if they are inconsistent.

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use antfarm_model::FeatureLevel;
-use antfarm_scheduler::{AttemptOutcome, Command, FailureKind, FlowCommand, GraphState};
+use antfarm_scheduler::{AttemptOutcome, Command, FailureKind, FlowCommand, GraphState, InstanceId};
 use proptest::collection::vec;
 use proptest::prelude::*;
 use proptest::sample::{Index, select};
@@ -75,6 +75,7 @@ enum Choice {
     Succeed(Index),
     Fail(Index),
     Cancel { cleanup: bool },
+    Outgrow(Index),
 }
 
 fn choices() -> impl Strategy<Value = Choice> {
@@ -83,12 +84,13 @@ fn choices() -> impl Strategy<Value = Choice> {
         8 => any::<Index>().prop_map(Choice::Succeed),
         4 => any::<Index>().prop_map(Choice::Fail),
         1 => any::<bool>().prop_map(|cleanup| Choice::Cancel { cleanup }),
+        2 => any::<Index>().prop_map(Choice::Outgrow),
     ]
 }
 
 /// Follows the choices, and then lets every attempt succeed. Retries the graph until it succeeds.
 fn final_states(graph: &str, budget: u32, choices: Vec<Choice>) -> BTreeSet<String> {
-    let (p, mut choices) = (&mut Pipeline::at_level(graph, budget, FeatureLevel::V3), choices.into_iter());
+    let (p, mut choices) = (&mut Pipeline::at_level(graph, budget, FeatureLevel::V4), choices.into_iter());
     p.cluster.succeed(FORAGER, p.attempt("n0"), "0").expect("it is open");
     loop {
         let is_busy = p.step();
@@ -112,6 +114,21 @@ fn final_states(graph: &str, budget: u32, choices: Vec<Choice>) -> BTreeSet<Stri
                 for _ in 0..steps {
                     p.step();
                 }
+                continue;
+            }
+            Some(Choice::Outgrow(which)) => {
+                for attempt in open {
+                    p.cluster.end(FORAGER, attempt, cancelled()).expect("it is open");
+                }
+                let nodes: Vec<_> = p.graph().shape().nodes().map(|(node, _)| node).collect();
+                let (instance, run) =
+                    (InstanceId { graph: GRAPH, node: *which.get(&nodes), index: 0 }, p.graph().run());
+                p.cluster.apply(vec![Command::Flow(Box::new(FlowCommand::Outgrown {
+                    instance,
+                    run,
+                    needed: 2,
+                    limit: 1,
+                }))]);
                 continue;
             }
             Some(Choice::Cancel { cleanup }) => {

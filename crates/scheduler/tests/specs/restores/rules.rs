@@ -305,7 +305,7 @@ fn restored_and_evaluated(nodes: &str, before: impl Fn(&mut Cluster)) -> (Cluste
 }
 
 fn evaluate(cluster: &mut Cluster) {
-    let done = cluster.state.evaluations(G, &[].into()).run(&antfarm_model::Limits::default());
+    let done = cluster.state.evaluations(G, |_, _| false).run(&antfarm_model::Limits::default());
     cluster.apply(done.into_iter().map(|one| Command::Flow(Box::new(one.command))).collect());
     reload(cluster);
 }

@@ -95,7 +95,7 @@ impl Api {
         self.run_to_completion(async move { api.upload_graph(upload).await }, held).await
     }
 
-    pub(super) fn no_room(&self, subject: &str, shortage: Shortage) -> Problem {
+    pub(in crate::api) fn no_room(&self, subject: &str, shortage: Shortage) -> Problem {
         let mut detail = format!("no room for {subject}: with it, {shortage}; {}", shortage.remedy());
         if self.shared.store.with_reports(|reports| !reports.archive_errors.is_empty()) {
             detail += "; retention is waiting for the archive: see `antfarm cluster status`";

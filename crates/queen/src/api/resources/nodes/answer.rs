@@ -15,6 +15,10 @@ use crate::api::Api;
 use crate::api::http::extract::json;
 use crate::api::http::problem::Problem;
 use crate::api::resources::graphs::snapshot::GraphSnapshot;
+use crate::capacity::watermarks::Demand;
+
+/// An answer with a value up to this size is accepted even if the state is full.
+const UNRESERVED_BYTES: u64 = 256;
 
 pub(crate) async fn approve(
     api: Api,
@@ -53,6 +57,13 @@ async fn answer(
     if !(1..=current).contains(&run) {
         return Err(Refusal::UnknownRun { current }.into());
     }
+    let bytes = value.as_deref().map_or(0, str::len) as u64;
+    let _reservation = if bytes > UNRESERVED_BYTES {
+        let admitted = api.shared.capacity.admit(Demand { state_bytes: 2 * bytes, log_bytes: bytes }).await;
+        Some(admitted.map_err(|shortage| api.no_room("this value", shortage))?)
+    } else {
+        None
+    };
     let reply = api.propose(Command::Flow(Box::new(FlowCommand::Answer { instance, run, value, by, why }))).await?;
     api.decided_node(&id, &node, &reply)
 }

@@ -3,7 +3,9 @@
 use antfarm_api::Reason;
 use antfarm_api::requests::NoQuery;
 use antfarm_api::views::{ConditionView, ExplanationView, ObstacleView};
-use antfarm_scheduler::{Instance, InstanceId, InstanceState, Obstacle, explain, explain_dependencies};
+use antfarm_scheduler::{
+    GraphPhase, Growth, Instance, InstanceId, InstanceState, Obstacle, explain, explain_dependencies,
+};
 use axum::Json;
 use axum::extract::Path;
 
@@ -11,6 +13,7 @@ use super::wording::for_display;
 use crate::api::Api;
 use crate::api::http::problem::Problem;
 use crate::api::resources::graphs::snapshot::{GraphSnapshot, NodeRef};
+use crate::capacity::watermarks::format_size;
 use crate::convert::ToApi;
 
 const NO_FORAGERS: &str = "If foragers are running, read their logs: they refuse the queens of another cluster, including \
@@ -110,16 +113,22 @@ pub(crate) async fn show(
 /// Replaces the reason if the instance waits for memory or disk on the queens.
 fn explain_shortage(api: &Api, instance: InstanceId, state: InstanceState, view: &mut ExplanationView) {
     let capacity = &api.shared.capacity;
-    let (shortage, effect, end) = if view.reason() == Reason::StartingSubGraph {
-        (capacity.held_for(instance.graph), "its sub-graph waits for room", "it starts")
-    } else {
-        let shortage = capacity.blocking_shortage().filter(|_| state == InstanceState::Ready);
-        (shortage, "assignments are on hold", "assignments resume")
-    };
-    if let Some(shortage) = shortage {
+    let held = api.shared.replica.read(|current| {
+        let graph = current.graph(instance.graph).filter(|graph| graph.phase == GraphPhase::Running)?;
+        let of_leader = || capacity.holds(current, graph, Growth::Bookkeeping);
+        let shortage = if view.reason() == Reason::StartingSubGraph {
+            of_leader().or_else(|| capacity.holds_child(graph))
+        } else if state == InstanceState::Ready {
+            capacity.holds(current, graph, Growth::Attempt)
+        } else {
+            of_leader().filter(|_| state == InstanceState::Waiting && current.has_bookkeeping(graph.no))
+        };
+        Some((shortage?, format_size(graph.bytes() as u64)))
+    });
+    if let Some((shortage, size)) = held {
         view.reason = Reason::OutOfCapacity.into();
-        view.explanation = format!("{effect}: {shortage}");
-        view.change = Some(format!("{end} when you {}", shortage.remedy()));
+        view.explanation = format!("its graph takes {size}, and is on hold: {shortage}");
+        view.change = Some(format!("it continues when you {}", shortage.remedy()));
     }
 }
 

@@ -22,6 +22,7 @@ frozen! {
         Answer { instance: InstanceIdV1, run: u32, value: Option<Arc<str>>, by: Arc<str>, why: Arc<str> },
         Cancel { graph: u64, cleanup: bool },
     }
+    except FlowCommand::Defer { .. } | FlowCommand::Outgrown { .. }
 }
 
 frozen! {

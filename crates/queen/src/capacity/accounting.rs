@@ -1,0 +1,132 @@
+//! Estimates the use of memory and disk between two measurements, and compares it with the members' reports.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use antfarm_api::views::Resources;
+use antfarm_model::{GraphNo, LogIndex, MemberId, Name};
+use antfarm_scheduler::{Room, Snapshot};
+
+use super::Shortage;
+use super::watermarks::{Demand, Pressure, attempts_on_disk, disk_pressure, headroom};
+
+#[derive(Default)]
+pub(super) struct Accounting {
+    pub(super) measured: Measurement,
+    pub(super) counted: Count,
+    pub(super) memory_bytes: Option<u64>,
+    /// Each member's latest resource report, with this replica's `applied_bytes` at the time of the request.
+    pub(super) members: BTreeMap<MemberId, (Resources, u64)>,
+    /// The capacity reserved for submissions in progress.
+    pub(super) reserved: Demand,
+    /// Running total of the memory that completed submissions had reserved.
+    pub(super) admitted_bytes: u64,
+    /// The open attempts at the leader's last decision.
+    pub(super) attempts: u64,
+    pub(super) attempt_bytes: u64,
+    /// The demand of each graph's next child, if that child was refused.
+    pub(super) refused_children: BTreeMap<GraphNo, Demand>,
+}
+
+/// One measurement of the state's size.
+#[derive(Debug, Clone, Default)]
+pub(super) struct Measurement {
+    pub(super) index: LogIndex,
+    pub(super) state_bytes: u64,
+    pub(super) graph_bytes: u64,
+    /// The large graphs with their sizes, the largest last. Empty unless the state is nearly full.
+    pub(super) large: Vec<(u64, Name)>,
+    /// `Accounting::admitted_bytes` and the lowest limit at the start of the measurement.
+    pub(super) inputs: (u64, Option<u64>),
+    pub(super) started_at: Duration,
+    pub(super) took: Duration,
+}
+
+/// The size of the graphs alone, which is cheap enough to count in the leader's loop.
+#[derive(Debug, Clone, Copy, Default)]
+pub(super) struct Count {
+    pub(super) index: LogIndex,
+    pub(super) graph_bytes: u64,
+    /// The log bytes and work units that had been applied.
+    pub(super) activity: u64,
+}
+
+impl Measurement {
+    pub(super) fn of(state: &Snapshot, index_bytes: usize, limit: Option<u64>) -> Self {
+        let (state_bytes, graph_bytes) = ((state.bytes() + index_bytes) as u64, state.graph_bytes() as u64);
+        let mut large = Vec::new();
+        if let Some(limit) = limit.filter(|limit| state_bytes > limit - limit / 4) {
+            let all = state.graphs().map(|graph| (graph.bytes() as u64, &graph.shape().graph().id));
+            large.extend(
+                all.filter(|(bytes, _)| *bytes > Room::large_bytes(limit)).map(|(bytes, id)| (bytes, id.clone())),
+            );
+            large.sort_unstable();
+        }
+        Self { index: state.position().index, state_bytes, graph_bytes, large, ..Self::default() }
+    }
+}
+
+impl Accounting {
+    /// Each member's `limits.state_bytes`.
+    pub(super) fn limits(&self) -> impl Iterator<Item = (u64, MemberId)> {
+        self.members.iter().filter_map(|(member, (resources, _))| Some((resources.state_limit_bytes?, *member)))
+    }
+
+    fn state_bytes(&self) -> u64 {
+        let Self { measured, counted, .. } = self;
+        let graphs = if counted.index > measured.index { counted.graph_bytes } else { measured.graph_bytes };
+        // Both estimates of the growth include the new graphs.
+        measured.state_bytes + graphs.saturating_sub(measured.graph_bytes).max(self.admitted_bytes - measured.inputs.0)
+    }
+
+    pub(super) fn room(&self) -> Option<Room> {
+        let (limit, used) = (self.limits().min()?.0, self.state_bytes() + self.reserved.state_bytes);
+        Some(Room { limit, used, attempt_bytes: self.attempt_bytes, attempts: self.attempts })
+    }
+
+    /// Describes the lack of room for `bytes` more.
+    pub(super) fn memory_shortage(&self, bytes: u64) -> Option<Shortage> {
+        let (room, (limit, member)) = self.room().zip(self.limits().min())?;
+        Some(if room.used + bytes > limit {
+            Shortage::Memory { member, needed: room.used + bytes, limit }
+        } else {
+            Shortage::MemoryForResults { member, attempts: room.attempts, needed: room.committed() + bytes, limit }
+        })
+    }
+
+    /// Why `demand` cannot be added to a graph of `size` bytes.
+    pub(super) fn refusal(&self, demand: Demand, size: u64, applied_bytes: u64) -> Option<Shortage> {
+        let (bytes, large) = (demand.state_bytes, self.measured.large.iter().map(|(bytes, _)| bytes).sum());
+        if self.room().is_some_and(|room| !room.admits(bytes, size + bytes, large)) {
+            return self.memory_shortage(bytes);
+        }
+        self.disk_shortage(Pressure::RefuseSubmissions, self.reserved.plus(demand), applied_bytes)
+    }
+
+    /// How many more attempts the members' disks allow, besides those that are open or `proposed`.
+    pub(super) fn assignable(&self, proposed: u64, applied_bytes: u64) -> Result<u64, Shortage> {
+        self.disk_shortage(Pressure::HoldAssignments, Demand::default(), applied_bytes).map_or(Ok(()), Err)?;
+        let most = self.disks(Demand::default(), applied_bytes).filter_map(|(member, resources, demand)| {
+            Some((attempts_on_disk(headroom(resources, demand)?, self.attempt_bytes), member))
+        });
+        let Some((attempts, member)) = most.min() else { return Ok(u64::MAX) };
+        let left = attempts.saturating_sub(self.attempts + proposed);
+        if left > 0 { Ok(left) } else { Err(Shortage::DiskForResults { member, attempts }) }
+    }
+
+    /// Finds the first member whose disk pressure would reach `level` if `extra` were added.
+    fn disk_shortage(&self, level: Pressure, extra: Demand, applied_bytes: u64) -> Option<Shortage> {
+        let mut disks = self.disks(extra, applied_bytes);
+        let (member, resources, demand) =
+            disks.find(|(_, resources, demand)| disk_pressure(resources, *demand) >= level)?;
+        Some(Shortage::Disk { member, left: headroom(resources, demand)?, min_free: resources.min_free_bytes })
+    }
+
+    /// Each member's report, with the demand on its disk if `extra` were added.
+    fn disks(&self, extra: Demand, applied_bytes: u64) -> impl Iterator<Item = (MemberId, &Resources, Demand)> {
+        let state_bytes = self.state_bytes();
+        self.members.iter().map(move |(member, (resources, then))| {
+            (*member, resources, extra.plus(Demand { state_bytes, log_bytes: applied_bytes.saturating_sub(*then) }))
+        })
+    }
+}

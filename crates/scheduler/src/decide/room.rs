@@ -1,0 +1,192 @@
+//! Divides the queens' memory between graphs. Only the leader's decisions use this; `apply` never does.
+//!
+//! The state and the largest possible results of all open attempts stay below a ceiling of 125 % of the limit. A graph
+//! may grow while the room below that ceiling is at least a quarter of its own size. So a graph that is alone can
+//! reach the limit, and larger graphs are held before smaller ones.
+
+use std::collections::BTreeMap;
+
+use antfarm_model::GraphNo;
+
+use super::in_flight::InFlight;
+use crate::command::{Command, FlowCommand};
+use crate::levels::Rule;
+use crate::machine::State;
+use crate::state::GraphRecord;
+
+/// The work budget that nearly stops the backlog below feature level 4. No other cause sets this value, so a new leader
+/// knows that it may restore the default.
+const THROTTLED_WORK_BUDGET: u32 = 3;
+
+/// The use of memory, as the leader has measured it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Room {
+    /// The lowest `limits.state_bytes` of all members.
+    pub limit: u64,
+    /// The size of the state and of the submissions in progress.
+    pub used: u64,
+    /// The most that the end of one attempt adds.
+    pub attempt_bytes: u64,
+    /// The number of open attempts.
+    pub attempts: u64,
+}
+
+/// A way in which an accepted graph grows.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Growth {
+    /// One more attempt.
+    Attempt,
+    /// Expansions, verdicts and failures without an attempt.
+    Bookkeeping,
+}
+
+impl Room {
+    /// The bytes that are used or reserved.
+    pub const fn committed(&self) -> u64 {
+        self.used + self.attempts * self.attempt_bytes
+    }
+
+    /// Whether any graph may be held.
+    pub const fn is_short(&self) -> bool {
+        self.committed() > self.limit
+    }
+
+    /// The size above which a graph counts as a cause of a shortage.
+    pub const fn large_bytes(limit: u64) -> u64 {
+        limit / 16
+    }
+
+    /// The size up to which a graph may use the reserve.
+    const fn small_bytes(&self) -> u64 {
+        self.limit / 128
+    }
+
+    /// `count` 32nds of the limit.
+    const fn parts(&self, count: u64) -> u64 {
+        self.limit / 32 * count
+    }
+
+    /// Whether `bytes` stay free below the ceiling.
+    const fn leaves(&self, bytes: u64) -> bool {
+        self.committed() + bytes <= self.limit + self.limit / 4
+    }
+
+    /// Whether there is room for `bytes` more in a graph that then has `size` bytes. The limit gives way only if large
+    /// graphs, which take `large` bytes in all, have filled the state.
+    pub fn admits(&self, bytes: u64, size: u64, large: u64) -> bool {
+        let beyond = match size {
+            _ if size <= self.small_bytes() => self.parts(6),
+            _ if size <= Self::large_bytes(self.limit) => self.parts(3),
+            _ => 0,
+        };
+        self.used + bytes <= self.limit + beyond.min(large) && self.leaves(bytes + self.parts(2))
+    }
+
+    /// Whether a graph must wait for room. O(1) unless room is short.
+    pub fn holds(&self, state: &State, graph: &GraphRecord, growth: Growth) -> bool {
+        self.is_short() && !self.leaves(self.to_leave(Size::of(state, graph), growth))
+    }
+
+    /// The room that a graph must leave to the others.
+    fn to_leave(self, size: Size, growth: Growth) -> u64 {
+        let bytes = size.bytes + if growth == Growth::Attempt { size.attempts * self.attempt_bytes } else { 0 };
+        let share = (bytes / 4).max(self.parts(5));
+        match growth {
+            _ if bytes <= self.small_bytes() => 0,
+            _ if size.is_ending => self.parts(3),
+            Growth::Attempt => share,
+            // Deadlines and failures must still take effect when attempts have reserved all that they may.
+            Growth::Bookkeeping => share - self.parts(1),
+        }
+    }
+
+    fn held_backlogs<'a>(&'a self, state: &'a State) -> impl Iterator<Item = GraphNo> {
+        let all = state.core.backlog.tasks.keys().take_while(|_| self.is_short()).filter_map(|no| state.graph(*no));
+        all.filter(|graph| self.holds(state, graph, Growth::Bookkeeping)).map(|graph| graph.no)
+    }
+
+    /// Whether a graph that may grow has work in the backlog.
+    pub fn allows_backlog(&self, state: &State) -> bool {
+        self.held_backlogs(state).count() < state.core.backlog.tasks.len()
+    }
+
+    /// The command that the next entry needs, so that it does not continue the backlog of held graphs. Below feature
+    /// level 4, only the whole backlog can be slowed down, which is done at the ceiling.
+    pub fn backlog_command(&self, state: &State) -> Option<Command> {
+        let graphs: Vec<GraphNo> = self.held_backlogs(state).collect();
+        if !graphs.is_empty() && state.follows(Rule::MemoryBudget) && state.core.backlog.budget != THROTTLED_WORK_BUDGET
+        {
+            return Some(Command::Flow(Box::new(FlowCommand::Defer { graphs })));
+        }
+        let throttles = !graphs.is_empty() && !self.leaves(0) && !state.follows(Rule::MemoryBudget);
+        let units = if throttles { THROTTLED_WORK_BUDGET } else { State::DEFAULT_WORK_BUDGET };
+        (throttles != (state.core.backlog.budget == THROTTLED_WORK_BUDGET)).then_some(Command::SetWorkBudget { units })
+    }
+
+    /// The command that fails a held graph which would not fit even alone. It waits for the graph's open attempts, so
+    /// that their results are kept. `shared` is the part of the state that no graph owns. O(instances).
+    pub fn failure(&self, graph: &GraphRecord, shared: u64) -> Option<Command> {
+        let size = Size { bytes: graph.bytes() as u64, attempts: 0, is_ending: graph.is_ending() };
+        if graph.has_running() || (Self { attempts: 0, ..*self }).leaves(self.to_leave(size, Growth::Attempt)) {
+            return None;
+        }
+        let needed = size.bytes + graph.expected_growth() + shared.min(self.parts(2));
+        let instance = graph.first_unstarted().filter(|_| needed > self.limit)?;
+        Some(Command::Flow(Box::new(FlowCommand::Outgrown { instance, run: graph.run, needed, limit: self.limit })))
+    }
+}
+
+#[derive(Debug, Clone, Copy, Default)]
+struct Size {
+    bytes: u64,
+    attempts: u64,
+    is_ending: bool,
+}
+
+impl Size {
+    fn of(state: &State, graph: &GraphRecord) -> Self {
+        let attempts = state.index.open_attempts.open_of(graph.no).into();
+        Self { bytes: graph.bytes() as u64, attempts, is_ending: graph.is_ending() }
+    }
+}
+
+/// Reserves room for the results of the attempts that one decision opens.
+pub(super) struct Reserver<'a> {
+    state: &'a State,
+    in_flight: &'a InFlight,
+    room: Option<Room>,
+    /// The attempts that this decision has opened.
+    opened: BTreeMap<GraphNo, u64>,
+    /// The sizes before this decision, computed on first use.
+    sizes: BTreeMap<GraphNo, Size>,
+}
+
+impl<'a> Reserver<'a> {
+    pub(super) fn new(state: &'a State, in_flight: &'a InFlight) -> Self {
+        let room = in_flight.room.map(|room| Room { attempts: room.attempts + in_flight.assigned_count(), ..room });
+        Self { state, in_flight, room, opened: BTreeMap::new(), sizes: BTreeMap::new() }
+    }
+
+    /// Whether the graph, which may not be in the state yet, has room for another attempt.
+    pub(super) fn allows(&mut self, graph: GraphNo) -> bool {
+        let Some(room) = self.room.filter(Room::is_short) else { return true };
+        let mut size = *self.sizes.entry(graph).or_insert_with(|| {
+            let size = self.state.graph(graph).map(|record| Size::of(self.state, record)).unwrap_or_default();
+            Size { attempts: size.attempts + self.in_flight.assigned_in(graph), ..size }
+        });
+        size.attempts += self.opened.get(&graph).copied().unwrap_or(0);
+        room.leaves(room.to_leave(size, Growth::Attempt))
+    }
+
+    /// Whether not even a small graph has room.
+    pub(super) fn is_exhausted(&self) -> bool {
+        self.room.is_some_and(|room| !room.leaves(0))
+    }
+
+    pub(super) fn take(&mut self, graph: GraphNo) {
+        if let Some(room) = &mut self.room {
+            room.attempts += 1;
+            *self.opened.entry(graph).or_default() += 1;
+        }
+    }
+}

@@ -1,0 +1,177 @@
+//! The leader holds the graphs that use the queens' memory, and fails those that can never fit.
+
+use antfarm_model::{CostClass, EffectClass, FeatureLevel, GraphNo};
+use antfarm_scheduler::{
+    AttemptOutcome, Attempts, Command, FlowCommand, GraphState, InFlight, InstanceState, Instances, LoadError, Refusal,
+    Room, State,
+};
+
+use crate::cluster::Cluster;
+use crate::pipeline::{FORAGER, GRAPH, Pipeline};
+
+const LIMIT: u64 = 2 << 20;
+const RESULT_BYTES: usize = 16_000;
+
+fn cluster(level: FeatureLevel) -> Cluster {
+    let mut cluster = Cluster::new();
+    cluster.apply(vec![Command::RaiseFeatureLevel { level }, Command::SetWorkBudget { units: 4_096 }]);
+    cluster.tool("work", CostClass::Cpu, EffectClass::Pure);
+    cluster.forager("f", 1_000, &["work"]);
+    cluster
+}
+
+fn room(Cluster { state, .. }: &Cluster) -> Room {
+    Room {
+        limit: LIMIT,
+        used: state.graph_bytes() as u64,
+        attempt_bytes: 17 << 10,
+        attempts: state.open_count() as u64,
+    }
+}
+
+/// Applies one entry as the leader would build it.
+fn lead(cluster: &mut Cluster, mut commands: Vec<Command>) {
+    let mut in_flight = InFlight::default();
+    in_flight.room = Some(room(cluster));
+    commands.extend(cluster.decisions(&in_flight));
+    commands.extend(room(cluster).backlog_command(&cluster.state));
+    assert!(cluster.apply(commands).iter().all(Result::is_ok));
+}
+
+/// Gives each attempt a result of its own until nothing more is assigned.
+fn run_with_large_results(cluster: &mut Cluster) {
+    lead(cluster, Vec::new());
+    while cluster.state.open_count() > 0 {
+        let ends = cluster.open(FORAGER).into_iter().map(|id| {
+            let result = format!("\"{:RESULT_BYTES$}\"", id.instance.index).into();
+            Command::End { forager: FORAGER, attempts: id.into(), outcome: AttemptOutcome::Succeeded { result } }
+        });
+        cluster.apply(ends.collect());
+        lead(cluster, Vec::new());
+    }
+}
+
+fn submit_array(cluster: &mut Cluster, id: &str, count: u32) {
+    cluster.submit(&format!("{{id: {id}, nodes: {{a: {{tool: work, array: {{count: {count}}}}}}}}}")).expect("valid");
+}
+
+fn failure(cluster: &Cluster, graph: u64) -> Option<Command> {
+    room(cluster).failure(cluster.state.graph(GraphNo(graph)).expect("it exists"), 0)
+}
+
+fn state_of(cluster: &Cluster, id: &str) -> GraphState {
+    cluster.state.graph_named(id).expect("it exists").state()
+}
+
+#[test]
+fn a_graph_with_large_results_stops_at_the_limit_and_leaves_room_for_smaller_ones() {
+    let cluster = &mut cluster(FeatureLevel::V4);
+    submit_array(cluster, "large", 1_000);
+    lead(cluster, Vec::new());
+    assert_eq!(cluster.state.open_count(), 121, "each attempt reserves room for its result");
+    assert_eq!(failure(cluster, 1), None);
+    run_with_large_results(cluster);
+    assert!((LIMIT..LIMIT + (17 << 10)).contains(&room(cluster).used));
+
+    for (id, count, state) in [("medium", 8, GraphState::Succeeded), ("held", 50, GraphState::Running)] {
+        submit_array(cluster, id, count);
+        run_with_large_results(cluster);
+        assert_eq!(state_of(cluster, id), state);
+    }
+    submit_array(cluster, "small", 1);
+    run_with_large_results(cluster);
+    assert_eq!(state_of(cluster, "small"), GraphState::Succeeded);
+    assert_eq!(failure(cluster, 3), None, "it would fit alone");
+
+    cluster.apply_one(failure(cluster, 1).expect("it can never fit")).expect("it is held");
+    let graph = cluster.state.graph(GRAPH).expect("it exists");
+    let (cause, kept) = (graph.stopped_by.expect("it has a cause"), graph.counts().of(InstanceState::Succeeded));
+    assert_eq!((graph.state(), kept), (GraphState::Failed, cause.index));
+    let why = cluster.instance(cause).text.clone().expect("it has a reason");
+    assert!(why.contains("about 16 MiB of the queens' memory, but limits.state_bytes is 2 MiB"), "{why}");
+
+    cluster.apply(vec![Command::RemoveGraph { graph: GRAPH, dedupe_window: antfarm_model::Span(0) }]);
+    run_with_large_results(cluster);
+    assert_eq!(state_of(cluster, "held"), GraphState::Succeeded);
+}
+
+/// Starts 50 nodes whose 1,000 items all fail, and applies twice as many entries as the limit has room for.
+fn mistyped(level: FeatureLevel) -> Cluster {
+    let mut cluster = cluster(level);
+    let node = |n| format!("n{n}: {{tool: work, for_each: {{$ref: list}}, args: {{$item: /ID}}}}");
+    let nodes = (0..50).map(node).collect::<Vec<_>>().join(", ");
+    cluster
+        .submit(&format!("{{id: g, on_failure: continue, nodes: {{list: {{tool: work}}, {nodes}}}}}"))
+        .expect("valid");
+    cluster.work();
+    cluster.succeed(FORAGER, cluster.open(FORAGER)[0], &format!("{:?}", [0; 1_000])).expect("it is open");
+    (0..100).for_each(|_| lead(&mut cluster, Vec::new()));
+    assert!(cluster.state.has_backlog() && !room(&cluster).allows_backlog(&cluster.state));
+    cluster
+}
+
+#[test]
+fn failures_without_attempts_stop_at_the_limit_while_other_backlogs_continue() {
+    let cluster = &mut mistyped(FeatureLevel::V4);
+    assert!(room(cluster).used < LIMIT + LIMIT / 16);
+    let other = "{id: other, nodes: {a: {tool: work, for_each: [1, 2, 3], args: {$item: ''}}}}";
+    lead(cluster, vec![Command::SetWorkBudget { units: 1 }, crate::cluster::submission(other)]);
+    assert_eq!(cluster.state.ready_count(CostClass::Cpu), 0);
+    (0..20).for_each(|_| lead(cluster, Vec::new()));
+    assert_eq!(cluster.state.open_count(), 3);
+    let fail = failure(cluster, 1).expect("it can never fit");
+    lead(cluster, vec![fail]);
+    assert_eq!((state_of(cluster, "g"), cluster.state.has_backlog()), (GraphState::Failed, false));
+}
+
+#[test]
+fn below_feature_level_4_the_whole_backlog_stops_at_the_ceiling_until_the_graph_is_cancelled() {
+    let cluster = &mut mistyped(FeatureLevel::V3);
+    assert!(room(cluster).used < LIMIT + LIMIT * 5 / 16);
+    let refused = cluster.apply_one(failure(cluster, 1).expect("it can never fit"));
+    assert_eq!(refused, Err(Refusal::UpgradeRequired { needed: FeatureLevel::V4, current: FeatureLevel::V3 }));
+    lead(cluster, vec![Command::CancelGraph { graph: GRAPH }]);
+    let units = State::DEFAULT_WORK_BUDGET;
+    assert_eq!(room(cluster).backlog_command(&cluster.state), Some(Command::SetWorkBudget { units }));
+}
+
+#[test]
+fn a_graph_that_cannot_fit_runs_its_handlers_and_keeps_its_results_for_a_retry() {
+    let nodes = "on_failure: continue, nodes: {a: {tool: work}, b: {tool: work, after: a}, c: {tool: work, after: a},
+        alert: {tool: work, when: failure}}";
+    let p = &mut Pipeline::at_level(nodes, State::DEFAULT_WORK_BUDGET, FeatureLevel::V4);
+    let instance = p.cluster.id("g", "b");
+    let outgrown = Command::Flow(Box::new(FlowCommand::Outgrown { instance, run: 1, needed: 2, limit: 1 }));
+    assert_eq!(p.cluster.apply_one(outgrown.clone()), Err(Refusal::NotReady), "it would lose the result of a");
+    p.cluster.succeed(FORAGER, p.attempt("a"), "0").expect("it is open");
+    p.cluster.apply_one(outgrown.clone()).expect("nothing runs");
+    p.settle();
+    assert_eq!(p.succeed("alert", "0").states(), "failed: a=succeeded b=failed c=skipped alert=succeeded");
+    p.cluster.apply_one(Command::RetryGraph(p.request(None))).expect("it has finished");
+    assert_eq!(p.cluster.apply_one(outgrown), Err(Refusal::NotReady), "it was meant for the first run");
+    p.settle();
+    assert_eq!(p.running(), ["b", "c"]);
+}
+
+#[test]
+fn from_feature_level_4_a_snapshot_holds_a_shared_result_once() {
+    let copies = [FeatureLevel::V3, FeatureLevel::V4].map(|level| {
+        let cluster = &mut cluster(level);
+        let nodes = "a: {tool: work, array: {count: 300}}, b: {tool: work, for_each: {$ref: a}}";
+        cluster.submit(&format!("{{id: g, nodes: {{{nodes}}}}}")).expect("valid");
+        for _ in 0..2 {
+            cluster.finish_backlog();
+            cluster.work();
+            let first = cluster.open(FORAGER)[0];
+            let attempts =
+                Attempts { instances: Instances { len: 300, ..Instances::one(first.instance) }, fence: first.fence };
+            let outcome = AttemptOutcome::Succeeded { result: "1".repeat(RESULT_BYTES).into() };
+            cluster.apply_one(Command::End { forager: FORAGER, attempts, outcome }).expect("they are open");
+        }
+        let snapshot = cluster.state.snapshot();
+        let loaded = State::load(snapshot.records().map(Ok::<_, LoadError>)).expect("it loads");
+        assert!(loaded.graph(GRAPH) == cluster.state.graph(GRAPH));
+        snapshot.records().map(|record| record.len() / RESULT_BYTES).sum::<usize>()
+    });
+    assert_eq!(copies, [600, 2]);
+}

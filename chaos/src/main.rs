@@ -80,6 +80,8 @@ enum Tier {
     },
     /// Run the antfarm binary as real processes, under load and faults.
     Real(real::RealArguments),
+    /// Run large and mistaken jobs against real processes that have little memory and small disks.
+    Isolation(real::IsolationArguments),
     /// Measure elections, failover and throughput of real processes on slow links and disks.
     Latency(real::LatencyArguments),
     /// Enable each planted bug in turn, and fail unless a checker catches it.
@@ -101,6 +103,7 @@ fn main() -> anyhow::Result<()> {
         Tier::RecoverLog => crash_states::serve_recoveries(),
         Tier::Model { deep } => model::model(deep),
         Tier::Real(arguments) => real::real(&arguments),
+        Tier::Isolation(arguments) => real::isolation(&arguments),
         Tier::Latency(arguments) => real::latency(&arguments),
         Tier::Score(arguments) => score::score(&arguments),
         Tier::Trial(arguments) => score::trial(&arguments),

@@ -17,6 +17,7 @@ mod config;
 mod cpu_quota;
 mod harness;
 mod host;
+mod isolation;
 mod lasting;
 mod latency;
 mod machine;
@@ -49,6 +50,7 @@ use clap::builder::{PossibleValuesParser, TypedValueParser};
 
 use crate::crash_states::Engine;
 use crate::history::Evidence;
+pub(crate) use isolation::{IsolationArguments, isolation};
 pub(crate) use latency::{LatencyArguments, latency};
 use run::Phases;
 use scenario::{SCENARIOS, Scenario};

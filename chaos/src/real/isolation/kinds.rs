@@ -1,4 +1,4 @@
-//! The catalogue of valid graphs that are large or have a mistake. The main node of each is named `work`.
+//! The catalogue of valid graphs that are large or have a mistake. Each has a node named `main`.
 
 use anyhow::Context;
 use serde_json::{Value, json};
@@ -92,7 +92,7 @@ impl Kind {
 
     /// Whether the job has a healthy counterpart. The other kinds are only large.
     pub(super) fn has_mistake(&self) -> bool {
-        let [healthy, mistaken] = [false, true].map(|is_mistaken| (self.nodes)(Size { bytes: 0, is_mistaken }));
+        let [healthy, mistaken] = [false, true].map(|is_mistaken| (self.nodes)(Size { bytes: 1 << 20, is_mistaken }));
         self.route == Route::Schedule || healthy != mistaken
     }
 }
@@ -128,11 +128,11 @@ fn expansion(size: Size) -> Value {
 }
 
 fn array(size: Size) -> Value {
-    json!({"work": {"tool": "noop", "array": {"count": size.count(70, INSTANCE_BYTES)}}})
+    json!({"main": {"tool": "noop", "array": {"count": size.count(70, INSTANCE_BYTES)}}})
 }
 
 fn many_nodes(size: Size) -> Value {
-    let name = |number: u64| if number == 0 { "work".to_owned() } else { format!("n{number:0120}") };
+    let name = |number: u64| if number == 0 { "main".to_owned() } else { format!("n{number:0120}") };
     let node = |number: u64| json!({"tool": "noop", "after": Vec::from_iter(number.checked_sub(1_000).map(name))});
     // The bound keeps the document below the default of `limits.graph_bytes`.
     (0..size.count(10, INSTANCE_BYTES).min(110_000)).map(|number| (name(number), node(number))).collect()
@@ -145,23 +145,23 @@ fn large_document(size: Size) -> Value {
 }
 
 fn equal_results(size: Size) -> Value {
-    json!({"work": {"tool": "echo", "array": {"count": size.large_values()}, "args": size.text()}})
+    json!({"main": {"tool": "echo", "array": {"count": size.large_values()}, "args": size.text()}})
 }
 
 fn distinct_results(size: Size) -> Value {
-    json!({"work": echoes(size.large_values(), &size.text())})
+    json!({"main": echoes(size.large_values(), &size.text())})
 }
 
 fn prefetched_results(size: Size) -> Value {
-    let mut nodes = json!({"first": echoes(RECORDS, ""), "work": echoes(size.large_values(), &size.text())});
-    nodes["work"]["after"] = json!("first");
+    let mut nodes = json!({"first": echoes(RECORDS, ""), "main": echoes(size.large_values(), &size.text())});
+    nodes["main"]["after"] = json!("first");
     nodes
 }
 
 fn growing_results(size: Size) -> Value {
     let large = (0..size.large_values()).map(|_| size.choose(LARGE_BYTES, 60));
     let lengths: Value = std::iter::repeat_n(1, 1_000).chain(large).collect();
-    json!({"work": {"run": WORKER, "persistent": true, "effects": "pure", "for_each": lengths, "args": {"$item": ""}}})
+    json!({"main": {"run": WORKER, "persistent": true, "effects": "pure", "for_each": lengths, "args": {"$item": ""}}})
 }
 
 fn large_arguments(size: Size) -> Value {
@@ -184,7 +184,7 @@ fn long_failures(size: Size) -> Value {
 
 fn polling(size: Size) -> Value {
     let run = format!("printf %04000d $$ >&2; test -e {} || exit 75", size.choose("missing", "."));
-    json!({"work": {"run": run, "array": {"count": 1000}, "retries": 1000, "backoff": "1ms"}})
+    json!({"main": {"run": run, "array": {"count": 1000}, "retries": 1000, "backoff": "1ms"}})
 }
 
 fn mistyped_condition(size: Size) -> Value {
@@ -194,13 +194,13 @@ fn mistyped_condition(size: Size) -> Value {
 
 fn missed_deadline(size: Size) -> Value {
     let mut nodes = sleepers(size.count(50, INSTANCE_BYTES));
-    nodes["work"]["deadline"] = json!(size.choose("2s", "2h"));
+    nodes["main"]["deadline"] = json!(size.choose("2s", "2h"));
     nodes
 }
 
 fn mistyped_label(size: Size) -> Value {
     let mut nodes = sleepers(size.count(50, INSTANCE_BYTES));
-    nodes["work"]["requires"] = size.choose(json!({"zone": "nowhere"}), json!({}));
+    nodes["main"]["requires"] = size.choose(json!({"zone": "nowhere"}), json!({}));
     nodes
 }
 
@@ -210,11 +210,11 @@ fn approvals(size: Size) -> Value {
 
 fn sub_graphs(size: Size) -> Value {
     let inner = children(20, &json!({"tool": "noop", "array": {"count": 200}}));
-    json!({"work": children(size.count(600, 20 * 200 * INSTANCE_BYTES), &inner)})
+    json!({"main": children(size.count(600, 20 * 200 * INSTANCE_BYTES), &inner)})
 }
 
 fn large_children(size: Size) -> Value {
-    json!({"work": {
+    json!({"main": {
         "for_each": numbers(size.large_values()),
         "args": {"number": {"$item": ""}, "text": size.text()},
         "graph": {"result": {"$ref": "step"}, "nodes": {"step": {"tool": "echo", "args": "{{ number }}{{ text }}"}}},
@@ -223,20 +223,20 @@ fn large_children(size: Size) -> Value {
 
 fn oversized_child(size: Size) -> Value {
     let count = size.count(size.choose(200, 50), INSTANCE_BYTES);
-    json!({"work": children(1, &json!({"tool": "noop", "array": {"count": count}}))})
+    json!({"main": children(1, &json!({"tool": "noop", "array": {"count": count}}))})
 }
 
 fn mistyped_command(size: Size) -> Value {
     let run = size.choose("unmae", "uname");
     json!({
-        "work": children(500, &json!({"run": run})),
+        "main": children(500, &json!({"run": run})),
         "train": children(50, &json!({"run": run, "resources": {"gpus": 1}})),
     })
 }
 
 fn crashing_worker(size: Size) -> Value {
     let run = size.choose("echo no such model file; exit 1", WORKER);
-    json!({"work": children(500, &json!({"run": run, "persistent": true, "args": 1}))})
+    json!({"main": children(500, &json!({"run": run, "persistent": true, "args": 1}))})
 }
 
 fn full_disk(size: Size) -> Value {
@@ -253,7 +253,7 @@ fn large_logs(size: Size) -> Value {
 
 fn many_outputs(size: Size) -> Value {
     let mut nodes = programs(16, "for name in $(seq 200); do echo $$ $name > $name.tmp; done; echo $$ > result");
-    nodes["work"]["outputs"] = json!([size.choose("*", "result")]);
+    nodes["main"]["outputs"] = json!([size.choose("*", "result")]);
     nodes
 }
 
@@ -261,7 +261,7 @@ fn batch(size: Size) -> Value {
     let (count, length) = (size.large_values().div_ceil(BATCH_GRAPHS), size.choose(LARGE_BYTES, 60));
     json!({
         "text": {"run": format!("printf %0{length}d $$"), "output": "text", "retries": 3},
-        "work": {"tool": "echo", "for_each": numbers(count), "args": [{"$item": ""}, {"$ref": "text"}]},
+        "main": {"tool": "echo", "for_each": numbers(count), "args": [{"$item": ""}, {"$ref": "text"}]},
     })
 }
 
@@ -277,18 +277,18 @@ fn over_records(count: u64, mut node: Value) -> Value {
     nodes
 }
 
-/// The nodes `work`, `work1`, `work2` and so on.
+/// The nodes `main`, `main1`, `main2` and so on.
 fn numbered(count: u64, node: impl Fn(u64) -> Value) -> Value {
-    let name = |number| if number == 0 { "work".to_owned() } else { format!("work{number}") };
+    let name = |number| if number == 0 { "main".to_owned() } else { format!("main{number}") };
     (0..count).map(|number| (name(number), node(number))).collect()
 }
 
 fn sleepers(count: u64) -> Value {
-    json!({"work": {"tool": "sleep", "args": {"ms": 20}, "array": {"count": count}}})
+    json!({"main": {"tool": "sleep", "args": {"ms": 20}, "array": {"count": count}}})
 }
 
 fn programs(count: u64, run: &str) -> Value {
-    json!({"work": {"run": run, "array": {"count": count}, "retries": 2}})
+    json!({"main": {"run": run, "array": {"count": count}, "retries": 2}})
 }
 
 /// A node whose results all differ, and contain `text`.

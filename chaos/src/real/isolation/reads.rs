@@ -20,12 +20,12 @@ pub(super) const PATHS: &[&str] = &[
     "/v1/graphs/GRAPH/results?limit=1000&consistency=stale",
     "/v1/graphs/GRAPH/nodes?limit=1000",
     "/v1/graphs/GRAPH/nodes?limit=1000&state=failed",
-    "/v1/graphs/GRAPH/nodes?limit=1000&parent=work",
-    "/v1/graphs/GRAPH/nodes/work",
-    "/v1/graphs/GRAPH/nodes/work/result",
-    "/v1/graphs/GRAPH/nodes/work/explain",
-    "/v1/graphs/GRAPH/nodes/work/files/archive",
-    "/v1/graphs/GRAPH/nodes/work%5B0%5D/attempts",
+    "/v1/graphs/GRAPH/nodes?limit=1000&parent=main",
+    "/v1/graphs/GRAPH/nodes/main",
+    "/v1/graphs/GRAPH/nodes/main/result",
+    "/v1/graphs/GRAPH/nodes/main/explain",
+    "/v1/graphs/GRAPH/nodes/main/files/archive",
+    "/v1/graphs/GRAPH/nodes/main%5B0%5D/attempts",
     "/v1/graphs/GRAPH/structure",
     "/v1/graphs/GRAPH/progress",
     "/v1/graphs/GRAPH/timeline",
@@ -39,7 +39,7 @@ pub(super) const PATHS: &[&str] = &[
 ];
 
 /// The routes that return the most results at once.
-pub(super) const RESULTS: &[&str] = &["/v1/graphs/GRAPH/results?limit=1000", "/v1/graphs/GRAPH/nodes/work/result"];
+pub(super) const RESULTS: &[&str] = &["/v1/graphs/GRAPH/results?limit=1000", "/v1/graphs/GRAPH/nodes/main/result"];
 
 /// Reads one of `paths` from a random queen. The queen may refuse, so only the effect on the cluster is checked.
 pub(super) fn read_at_once(

@@ -1,6 +1,7 @@
 //! Writes one batch: its blocks, at most one table, and its page.
 
 use antfarm_model::{BatchId, Elapsed, Namespace, Series};
+use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 use super::table::Row;
@@ -59,13 +60,14 @@ impl Archive {
     pub(super) async fn read_extent<T: Send + 'static>(
         &self,
         extent: Extent,
-        decode: impl FnOnce(Vec<u8>) -> Option<T> + Send + 'static,
+        decode: impl FnOnce(Bytes) -> Option<T> + Send + 'static,
     ) -> Result<T, ArchiveError> {
         let mut all = Vec::new();
         for part in extent.parts() {
             let start = part.offset % BLOCK_BYTES as u64;
-            all.extend_from_slice(&self.read(&part.first_block(), Some(start..start + part.bytes), part.bytes).await?);
+            all.push(self.read(&part.first_block(), Some(start..start + part.bytes), part.bytes).await?);
         }
+        let all = if all.len() == 1 { all.remove(0) } else { all.concat().into() };
         let decoded = self.store.env.blocking(move || decode(all)).await;
         decoded.ok_or_else(|| ArchiveError::Damaged(extent.first_block()))
     }

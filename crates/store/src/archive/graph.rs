@@ -8,6 +8,7 @@ use std::iter::once;
 use std::time::Duration;
 
 use antfarm_model::{Fence, ForagerNo, GraphNo, Name, Namespace, NodeNo, ObjectKey};
+use bytes::Bytes;
 use futures_util::{StreamExt as _, stream};
 use serde::{Deserialize, Serialize};
 
@@ -16,6 +17,10 @@ use crate::log::object;
 use crate::{Store, StoreError, StoredLog, keys};
 
 const VERSION: u8 = 1;
+
+/// The format does not limit a frame. If one lacks more than this at the end of a block, the graph's digest is verified
+/// first, so that a damaged length cannot fill the memory.
+const MAX_UNVERIFIED_BYTES: usize = 4 << 20;
 
 /// Maximum number of logs, of up to 1 MiB each, that a batch reads at once.
 const CONCURRENT_LOGS: usize = 32;
@@ -67,42 +72,80 @@ impl ArchivedGraph {
     /// Decodes a graph with its records from pieces of the given size.
     #[cfg(test)]
     pub(super) fn decode(object: &[u8], piece_bytes: usize) -> Option<(Self, Vec<Vec<u8>>)> {
-        let (mut decoder, mut records) = (Decoder::default(), Vec::new());
+        let (mut decoder, mut records) = (Decoder::new(object.len() as u64), Vec::new());
         object.chunks(piece_bytes).try_for_each(|piece| decoder.add(piece, |it| records.push(it.to_vec())))?;
         Some((decoder.finish()?, records))
     }
 }
 
-/// Splits the pieces of a stored graph into frames.
-#[derive(Default)]
-struct Decoder {
+/// Verifies the pieces of a stored graph against the digest at its end.
+struct Checksum {
     hasher: blake3::Hasher,
-    /// The bytes after the last complete frame.
-    rest: Vec<u8>,
+    /// The number of bytes that are still to come before the digest.
+    left: usize,
+    digest: Vec<u8>,
+}
+
+impl Checksum {
+    fn new(bytes: u64) -> Self {
+        let left = usize::try_from(bytes).unwrap_or(usize::MAX).saturating_sub(blake3::OUT_LEN);
+        Self { hasher: blake3::Hasher::new(), left, digest: Vec::new() }
+    }
+
+    /// Returns the part of `piece` that precedes the digest.
+    fn add<'a>(&mut self, piece: &'a [u8]) -> &'a [u8] {
+        let (body, digest) = piece.split_at(piece.len().min(self.left));
+        self.left -= body.len();
+        self.hasher.update(body);
+        self.digest.extend_from_slice(digest);
+        body
+    }
+
+    fn matches(&self) -> bool {
+        self.hasher.finalize() == *self.digest
+    }
+}
+
+/// Splits the pieces of a stored graph into frames. It copies only those that span pieces.
+struct Decoder {
+    checksum: Checksum,
+    /// The start of an incomplete frame.
+    partial: Vec<u8>,
     header: Option<ArchivedGraph>,
 }
 
 impl Decoder {
+    fn new(bytes: u64) -> Self {
+        Self { checksum: Checksum::new(bytes), partial: Vec::new(), header: None }
+    }
+
     fn add(&mut self, piece: &[u8], mut on_record: impl FnMut(&[u8])) -> Option<()> {
-        self.rest.reserve_exact(piece.len());
-        self.rest.extend_from_slice(piece);
-        // The last bytes may be the digest.
-        let body = &self.rest[..self.rest.len().saturating_sub(blake3::OUT_LEN)];
-        let is_start = self.hasher.count() == 0 && !body.is_empty();
-        let mut frames = if is_start { body.strip_prefix(&[VERSION])? } else { body };
-        while let Some(frame) = take_frame(&mut frames) {
+        let is_start = self.checksum.hasher.count() == 0;
+        let body = self.checksum.add(piece);
+        let mut rest = if is_start { body.strip_prefix(&[VERSION])? } else { body };
+        while !rest.is_empty() {
+            let whole = if self.partial.is_empty() { take_frame(&mut rest) } else { None };
+            if whole.is_none() {
+                self.partial.extend_from_slice(rest.split_off(..self.missing().min(rest.len()))?);
+            }
+            let Some(frame) = whole.or_else(|| take_frame(&mut self.partial.as_slice())) else { continue };
             match self.header {
                 Some(_) => on_record(frame),
                 None => self.header = Some(serde_json::from_slice(frame).ok()?),
             }
+            self.partial = Vec::new();
         }
-        let used = body.len() - frames.len();
-        self.hasher.update(self.rest.drain(..used).as_slice());
-        Some(())
+        (self.partial.is_empty() || self.missing() <= self.checksum.left).then_some(())
+    }
+
+    /// The number of bytes that complete the next frame, or its length if that is still unknown.
+    fn missing(&self) -> usize {
+        let length = self.partial.first_chunk().map_or(0, |length| u64::from_le_bytes(*length));
+        usize::try_from(length).unwrap_or(usize::MAX).saturating_add(size_of::<u64>()) - self.partial.len()
     }
 
     fn finish(self) -> Option<ArchivedGraph> {
-        self.header.filter(|_| self.hasher.finalize() == *self.rest)
+        self.header.filter(|_| self.checksum.matches())
     }
 }
 
@@ -123,12 +166,28 @@ impl Archive {
         mut sink: S,
         add: fn(&mut S, &[u8]),
     ) -> Result<(ArchivedGraph, S), ArchiveError> {
-        let mut decoder = Box::<Decoder>::default();
+        let (mut decoder, mut is_verified) = (Box::new(Decoder::new(extent.bytes)), false);
         for part in extent.parts() {
-            let decode = move |bytes: Vec<u8>| decoder.add(&bytes, |it| add(&mut sink, it)).map(|()| (decoder, sink));
+            if !is_verified && decoder.missing() > MAX_UNVERIFIED_BYTES {
+                self.verify_graph(extent).await?;
+                is_verified = true;
+            }
+            let decode = move |bytes: Bytes| decoder.add(&bytes, |it| add(&mut sink, it)).map(|()| (decoder, sink));
             (decoder, sink) = self.read_extent(part, decode).await?;
         }
         Ok((decoder.finish().ok_or_else(|| ArchiveError::Damaged(extent.first_block()))?, sink))
+    }
+
+    async fn verify_graph(&self, extent: Extent) -> Result<(), ArchiveError> {
+        let mut checksum = Box::new(Checksum::new(extent.bytes));
+        for part in extent.parts() {
+            let add = move |bytes: Bytes| {
+                checksum.add(&bytes);
+                Some(checksum)
+            };
+            checksum = self.read_extent(part, add).await?;
+        }
+        if checksum.matches() { Ok(()) } else { Err(ArchiveError::Damaged(extent.first_block())) }
     }
 
     /// Reads a log of the graph at `graph`.

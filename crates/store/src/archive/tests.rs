@@ -215,3 +215,25 @@ fn the_formats_of_the_archive_do_not_change() {
     let (_, row) = table::encode(vec![table::Row::new("abc", 7, page)], page);
     assert_eq!(row[..48], *[0x3351_4638_acb3_3764, 5, 1, 2, 255, 7].map(u64::to_le_bytes).as_flattened());
 }
+
+#[tokio::test]
+async fn a_long_frame_is_buffered_only_if_its_graph_is_intact() {
+    const LONG: usize = 13 << 20;
+    let archive = empty(Arc::new(MemoryBackend::default()));
+    let mut bytes = ArchivedGraph::encode(Vec::new(), Vec::new(), [vec![7; LONG]].into_iter());
+    let store = async |bytes: &[u8]| {
+        let mut batch = archive.begin(NAMESPACE, Elapsed(1));
+        batch.add_graph(("g", 1), &1, bytes).await.expect("it is available");
+        batch.finish(Page::default()).await.expect("it is available");
+        batch.last(bytes.len() as u64)
+    };
+    let graph = archive.graph(store(&bytes).await).await.expect("it is intact");
+    assert!(graph.records().eq([&vec![7; LONG][..]]));
+
+    let at = bytes.len() - blake3::OUT_LEN - LONG - 8;
+    for length in [LONG as u64 - 100, u64::MAX] {
+        bytes[at..at + 8].copy_from_slice(&length.to_le_bytes());
+        let read = archive.stream_graph(store(&bytes).await, (), |(), _| panic!("it was buffered")).await;
+        assert!(matches!(read, Err(ArchiveError::Damaged(_))));
+    }
+}

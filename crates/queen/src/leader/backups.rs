@@ -42,6 +42,9 @@ const MARKER_TIMEOUT: Duration = Duration::from_secs(3);
 /// How long a backup waits for another queen's digest, in addition to the time that the leader took to pack it.
 const CONFIRM_TIMEOUT: Duration = Duration::from_secs(5);
 
+/// The compressed backup shares the memory with two copies of the state.
+const SHARE_OF_MEMORY: u64 = 3;
+
 /// A handle to the task. Dropping it stops the task.
 pub(super) struct Backups {
     _stop: oneshot::Sender<()>,
@@ -55,6 +58,8 @@ enum Failure {
     OtherStore { detail: String },
     #[error("the store did not return the backup as it was written")]
     ReadBack,
+    #[error("the compressed backup exceeds a third of the leader's memory; delete graphs, or add memory")]
+    TooLarge,
     #[error("the backup does not load: {0}")]
     Load(#[from] BackupError),
     #[error("a graph was retried or another backup began before the state was copied")]
@@ -151,9 +156,11 @@ impl Task {
         self.prepare_store().await?;
 
         let (id, cluster) = (BackupId { namespace: self.namespace, index }, shared.config.cluster_id.clone());
+        let max_bytes = shared.capacity.memory_bytes().map_or(u64::MAX, |memory| memory / SHARE_OF_MEMORY);
         let (began, pack) =
-            (Instant::now(), move || (backup::compress(cluster, taken_at, &snapshot), snapshot.digest()));
+            (Instant::now(), move || (backup::compress(cluster, taken_at, &snapshot, max_bytes), snapshot.digest()));
         let (packed, digest) = shared.env.blocking(pack).await;
+        let packed = packed.ok_or(Failure::TooLarge)?;
         let compare = async {
             loop {
                 match shared.replica.health().is_confirmed(index, digest) {

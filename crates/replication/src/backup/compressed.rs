@@ -12,12 +12,17 @@ use super::{BackupError, MAGIC, Verified, encode, load, read_state, verify};
 
 const GZIP_MAGIC: [u8; 2] = [0x1f, 0x8b];
 
-/// Encodes and compresses a backup in memory.
+/// Encodes and compresses a backup in memory. Returns `None` as soon as it exceeds `max_bytes`.
 #[doc(hidden)]
-pub fn compress(cluster: Name, taken_at: WallTime, state: &Snapshot) -> Vec<u8> {
+pub fn compress(cluster: Name, taken_at: WallTime, state: &Snapshot, max_bytes: u64) -> Option<Vec<u8>> {
     let mut gzip = GzEncoder::new(Vec::new(), Compression::fast());
-    let written = encode(cluster, taken_at, state).try_for_each(|chunk| gzip.write_all(&chunk));
-    written.and_then(|()| gzip.finish()).expect("writing to memory cannot fail")
+    for chunk in encode(cluster, taken_at, state) {
+        gzip.write_all(&chunk).expect("writing to memory cannot fail");
+        if gzip.get_ref().len() as u64 > max_bytes {
+            return None;
+        }
+    }
+    Some(gzip.finish().expect("writing to memory cannot fail"))
 }
 
 /// Like [`load`], for a backup that may be compressed. The size in the result is the uncompressed one.

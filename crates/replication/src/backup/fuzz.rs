@@ -28,7 +28,8 @@ fn fuzzed_backup_files_are_rejected_or_read_completely() {
 #[test]
 fn fuzzed_compressed_backups_are_rejected_as_damaged_or_hold_the_original_state() {
     let (original, state) = unpack_and_load(Cursor::new(FIXTURE)).expect("it is intact");
-    let packed = compress(original.header.cluster.clone(), original.header.taken_at, &state.snapshot());
+    let packed = compress(original.header.cluster.clone(), original.header.taken_at, &state.snapshot(), u64::MAX)
+        .expect("it fits");
     assert!(packed.len() < FIXTURE.len());
     Target::new(FOLDER, "compressed_backups").samples([packed]).takes(256).beside(2 << 20).run(
         |bytes| {

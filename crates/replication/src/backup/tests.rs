@@ -34,9 +34,15 @@ fn backup_verification_detects_any_changed_missing_or_extra_byte() {
 #[test]
 fn a_truncated_compressed_backup_is_reported_as_damaged() {
     let (original, state) = unpack_and_load(Cursor::new(FIXTURE)).expect("it is intact");
-    let packed = compress(original.header.cluster, original.header.taken_at, &state.snapshot());
+    let packed =
+        compress(original.header.cluster, original.header.taken_at, &state.snapshot(), u64::MAX).expect("it fits");
     for length in 2..packed.len() {
         let error = unpack_and_load(Cursor::new(&packed[..length])).map(drop).expect_err("it is incomplete");
         assert!(!matches!(error, BackupError::NotABackup | BackupError::Io(_)), "{length}: {error}");
     }
+}
+
+#[test]
+fn compression_stops_at_its_limit() {
+    assert_eq!(compress(Name::new("ants").expect("a name"), WallTime(7), &State::new(0).snapshot(), 1), None);
 }

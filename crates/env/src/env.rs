@@ -40,6 +40,12 @@ pub trait Environment: Send + Sync + 'static {
     fn memory_limit(&self) -> Option<u64> {
         None
     }
+
+    /// The bytes of memory that the process uses and that no file backs, if known.
+    #[doc(hidden)]
+    fn memory_used(&self) -> Option<u64> {
+        None
+    }
 }
 
 /// A cheap handle to the [`Environment`] of a process.
@@ -75,6 +81,12 @@ impl Env {
     /// The bytes of memory that the process may use, if known. Reads several small files.
     pub fn memory_limit(&self) -> Option<u64> {
         self.0.memory_limit()
+    }
+
+    /// The bytes of memory that the process uses and that no file backs, if known. Reads a small file.
+    #[doc(hidden)]
+    pub fn memory_used(&self) -> Option<u64> {
+        self.0.memory_used()
     }
 
     /// A random duration below `bound`, so that many processes do not act at the same moment.

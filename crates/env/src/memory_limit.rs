@@ -14,6 +14,11 @@ pub fn cgroup_memory_limit() -> Option<u64> {
     cgroup_limit(&read_file).filter(|limit| lowest(&read_file, None, None) == Some(*limit))
 }
 
+/// The resident bytes that the kernel cannot reclaim without swap.
+pub(crate) fn used() -> Option<u64> {
+    field_bytes(&read_file(Path::new("/proc/self/status"))?, "RssAnon:")
+}
+
 fn read_file(path: &Path) -> Option<String> {
     std::fs::read(path).ok().map(|bytes| String::from_utf8_lossy(&bytes).into_owned())
 }

@@ -50,6 +50,10 @@ impl Environment for SystemEnvironment {
     fn memory_limit(&self) -> Option<u64> {
         crate::memory_limit::current()
     }
+
+    fn memory_used(&self) -> Option<u64> {
+        crate::memory_limit::used()
+    }
 }
 
 /// The system's clocks, for a process that has no runtime.

@@ -145,7 +145,7 @@ fn fuzzed_contents_of_snapshots_are_rejected_or_read_completely() {
         let files = SnapshotFiles::open(Arc::new(MemoryDisk::new()), Path::new("/snapshots")).expect("it is empty");
         let mut writer = files.begin(300, &codec::encode(Kind::SnapshotHead, &head())).expect("memory takes all");
         writer.write(content).expect("memory takes all");
-        snapshot::read_state(&files, &writer.finish().expect("memory takes all")).ok().map(|(_, bytes)| bytes)
+        snapshot::read_state(&files, &writer.finish().expect("memory takes all"), None).ok().map(|(_, bytes)| bytes)
     };
     Target::new(FOLDER, "contents_of_snapshots")
         .sample(State::new(0).snapshot().records().flat_map(framed).collect::<Vec<u8>>())

@@ -32,6 +32,7 @@ mod lineage;
 mod log_store;
 mod member;
 mod membership;
+mod memory_watch;
 mod metrics;
 pub mod offline;
 mod raft_id;

@@ -13,14 +13,15 @@ use std::time::Duration;
 use antfarm_env::Env;
 use antfarm_planted::{Bug, planted};
 use antfarm_storage::{Fact, LogEngine, OnDurable, Record, StorageError};
+use bytes::Bytes;
 use openraft::storage::{IOFlushed, RaftLogStorage};
-use openraft::{LogState, OptionalSend, RaftLogReader};
+use openraft::{EntryPayload, LogState, OptionalSend, RaftLogReader};
 use tokio::sync::oneshot;
 
 use crate::identity::stored_id;
 use crate::record::{decode_entry, decode_log_id, decode_vote, encode_entry, encode_log_id, encode_vote};
 use crate::timing::LastSync;
-use crate::types::{LeaderId, LogId, RaftEntry, Types, Vote};
+use crate::types::{LeaderId, LogId, Payload, RaftEntry, Types, Vote};
 
 /// The log of a replica. Clones read the same log.
 #[derive(Clone)]
@@ -44,6 +45,9 @@ struct Committed {
 
 /// The commit index is only a hint for the next start, so it is written at most this often.
 const SAVE_COMMITTED_INTERVAL: Duration = Duration::from_millis(100);
+
+/// A larger payload stays in the log until it is applied, because openraft reads ahead by entries and not by bytes.
+const MAX_READ_AHEAD_BYTES: usize = 4 << 10;
 
 impl LogStore {
     /// Opens the log, and repeats the last recorded purge in case a crash interrupted it.
@@ -80,6 +84,33 @@ impl LogStore {
         records.iter().map(|record| decode_entry(record.index, &record.payload)).collect()
     }
 
+    /// Reads entries for the state machine. Large payloads are left empty, for [`Self::complete`].
+    fn read_ahead(&self, mut from: u64, to: u64) -> io::Result<Vec<RaftEntry>> {
+        let mut all = Vec::new();
+        while from < to {
+            let entries = self.read(from, to, self.entries_bytes)?;
+            from = entries.last().map_or(to, |last| last.log_id.index + 1);
+            for mut entry in entries {
+                if let EntryPayload::Normal(Payload(bytes)) = &mut entry.payload {
+                    // A small payload is copied, because it may share a buffer with large ones.
+                    *bytes = if bytes.len() > MAX_READ_AHEAD_BYTES { Bytes::new() } else { bytes.to_vec().into() };
+                }
+                all.push(entry);
+            }
+        }
+        Ok(all)
+    }
+
+    /// Reads an entry's payload if it was left in the log. openraft purges no entry that waits to be applied.
+    pub(crate) fn complete(&self, entry: RaftEntry) -> io::Result<RaftEntry> {
+        if !matches!(&entry.payload, EntryPayload::Normal(Payload(bytes)) if bytes.is_empty()) {
+            return Ok(entry);
+        }
+        let index = entry.log_id.index;
+        let stored = self.read(index, index + 1, usize::MAX)?.pop().filter(|stored| stored.log_id == entry.log_id);
+        stored.ok_or_else(|| io::Error::other(format!("the committed log entry {index} is gone")))
+    }
+
     /// Whether `vote` only sets the `committed` flag, which marks the election as won, on a vote that is already
     /// durable. Safety does not depend on that flag, so it can be synced with later entries. This saves each member one
     /// sync per election.
@@ -107,12 +138,13 @@ pub(crate) async fn durable(change: impl FnOnce(OnDurable)) -> Result<(), Storag
 }
 
 impl RaftLogReader<Types> for LogStore {
+    /// openraft uses this for `apply`, log ids and memberships. It replicates only what `limited_get_log_entries` returns.
     async fn try_get_log_entries<RB: RangeBounds<u64> + Clone + Debug + OptionalSend>(
         &mut self,
         range: RB,
     ) -> io::Result<Vec<RaftEntry>> {
         let (from, to) = bounds(&range);
-        self.read(from, to, usize::MAX)
+        self.read_ahead(from, to)
     }
 
     async fn limited_get_log_entries(&mut self, start: u64, end: u64) -> io::Result<Vec<RaftEntry>> {
@@ -236,7 +268,7 @@ mod tests {
 
     use antfarm_env::SystemEnvironment;
     use antfarm_storage::{MemoryDisk, SegmentEngine};
-    use futures_util::FutureExt as _;
+    use futures_util::{FutureExt as _, TryStreamExt as _};
 
     use super::*;
 
@@ -257,6 +289,22 @@ mod tests {
             saved.now_or_never().expect("it is durable now").expect("a disk in memory takes everything");
         }
         waits
+    }
+
+    #[tokio::test]
+    async fn large_payloads_stay_in_the_log_until_they_are_applied() {
+        let (engine, env) = (Arc::new(antfarm_storage::MemoryEngine::new()), Env::new(SystemEnvironment::current()));
+        let mut log = LogStore::open(engine, env, MAX_READ_AHEAD_BYTES).expect("it is empty");
+        let entry = |(index, bytes)| RaftEntry {
+            log_id: LogId::new(openraft::vote::RaftLeaderId::to_committed(&Vote::new(1, 7).leader_id), index),
+            payload: EntryPayload::Normal(Payload(vec![1; bytes].into())),
+        };
+        let entries = [(0, 9_000), (1, 9), (2, 9_000)].map(entry);
+        log.append(entries.clone(), IOFlushed::noop()).await.expect("it is queued");
+        let ahead: Vec<_> = log.entries_stream(..).await.try_collect().await.expect("it is intact");
+        assert_eq!(ahead, [(0, 0), (1, 9), (2, 0)].map(entry));
+        assert_eq!(log.limited_get_log_entries(0, 1).await.expect("it is intact"), entries[..1]);
+        assert!(ahead.into_iter().map(|entry| log.complete(entry).expect("it is there")).eq(entries));
     }
 
     #[tokio::test]

@@ -6,7 +6,7 @@
 use std::io;
 
 use antfarm_env::Env;
-use antfarm_scheduler::{LoadError, Snapshot, State};
+use antfarm_scheduler::{Loader, Snapshot, State};
 use antfarm_storage::{SnapshotFile, SnapshotFiles, SnapshotReader, SnapshotWriter, StorageError};
 use openraft::RaftSnapshotBuilder;
 use serde::{Deserialize, Serialize};
@@ -15,6 +15,7 @@ use crate::blocking::SlowDrop;
 use crate::codec::{self, Kind};
 use crate::compaction::Compaction;
 use crate::durations::Durations;
+use crate::memory_watch::MemoryWatch;
 use crate::record::{LogIdV1, RepairsV3, StoredMembershipV1, decode_with_repairs, invalid};
 use crate::types::{LogId, SnapshotMeta, StoredMembership, Types};
 
@@ -82,21 +83,24 @@ pub(crate) fn open(files: &SnapshotFiles, file: &SnapshotFile) -> io::Result<(Sn
 }
 
 /// Loads the state from a file. Also returns the size of its encoded records.
-pub(crate) fn read_state(files: &SnapshotFiles, file: &SnapshotFile) -> io::Result<(State, u64)> {
+pub(crate) fn read_state(
+    files: &SnapshotFiles,
+    file: &SnapshotFile,
+    mut memory: Option<MemoryWatch>,
+) -> io::Result<(State, u64)> {
     let reader = files.load(file).map_err(io::Error::other)?;
     let mut records = Records { reader, rest: Vec::new(), position: 0, bytes: 0 };
-    let all = std::iter::from_fn(|| records.next().map_err(Unreadable).transpose());
-    let state = State::load(all).map_err(|Unreadable(error)| error)?;
-    Ok((state, records.bytes))
-}
-
-/// Why the state could not be loaded from a snapshot file.
-struct Unreadable(io::Error);
-
-impl From<LoadError> for Unreadable {
-    fn from(error: LoadError) -> Self {
-        Self(invalid(error))
+    let mut loader = Loader::default();
+    while let Some(record) = records.next()? {
+        if let Some(memory) = memory.take_if(MemoryWatch::is_exhausted) {
+            drop(loader);
+            let bytes = records.bytes;
+            while records.next()?.is_some() {}
+            return Err(memory.error("snapshot", bytes, records.bytes));
+        }
+        loader.add(&record).map_err(invalid)?;
     }
+    Ok((loader.finish().map_err(invalid)?, records.bytes))
 }
 
 /// Reassembles records from a file's chunks.

@@ -26,6 +26,7 @@ use crate::levels::Levels;
 use crate::lineage::Lineage;
 use crate::log_store::LogStore;
 use crate::membership::{Removed, wait_for_removal};
+use crate::memory_watch::DOES_NOT_FIT;
 use crate::metrics::Metrics;
 use crate::raft_id::RaftId;
 use crate::record::decode_vote;
@@ -111,8 +112,8 @@ async fn assemble(
         compaction: compaction.clone(),
         gate,
     };
-    let log = log.timed_by(context.timing.last_sync.clone());
-    let raft = Raft::<Types, _>::build(id.0, raft_config, network, log, machine);
+    let (log, last_index) = (log.timed_by(context.timing.last_sync.clone()), engine.bounds().last);
+    let raft = Raft::<Types, _>::build(id.0, raft_config, network, log.clone(), machine.with_log(log, last_index));
     let raft = raft.await.map_err(|fatal| stored(&fatal))?;
     let listener = net.listen(&config.raft_listen).await;
     let listener = listener.map_err(|source| StartError::Listen { address: config.raft_listen.clone(), source })?;
@@ -226,5 +227,6 @@ fn term_of(vote: &[u8]) -> Result<u64, StartError> {
 }
 
 fn stored(error: &dyn std::fmt::Display) -> StartError {
-    StartError::Stored(error.to_string())
+    let mut text = error.to_string();
+    StartError::Stored(text.split_off(text.find(DOES_NOT_FIT).unwrap_or(0)))
 }

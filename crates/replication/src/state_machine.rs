@@ -21,7 +21,9 @@ use crate::drafts::Drafting;
 use crate::durations::Durations;
 use crate::feed::Feed;
 use crate::lineage::Lineage;
+use crate::log_store::LogStore;
 use crate::membership::Removed;
+use crate::memory_watch::MemoryWatch;
 use crate::raft_id::RaftId;
 use crate::record::invalid;
 use crate::repair;
@@ -52,6 +54,8 @@ pub(crate) struct StateMachine {
     pub(crate) snapshots: Durations,
     /// How long the state machine was blocked by applying each entry and by copying the state for snapshots.
     pub(crate) stalls: Durations,
+    log: Option<LogStore>,
+    memory: Option<MemoryWatch>,
 }
 
 impl StateMachine {
@@ -81,11 +85,21 @@ impl StateMachine {
             since_snapshot: 0,
             snapshots: Durations::default(),
             stalls: Durations::default(),
+            log: None,
+            memory: None,
         }
+    }
+
+    /// Makes it read large payloads from `log`, and fail before the stored snapshot or the entries up to `last_index`
+    /// exhaust the memory.
+    pub(crate) fn with_log(self, log: LogStore, last_index: Option<u64>) -> Self {
+        Self { log: Some(log), memory: MemoryWatch::new(self.env.clone(), last_index.unwrap_or(0)), ..self }
     }
 
     fn apply_all(mut self, entries: Vec<EntryResponder<Types>>) -> io::Result<Self> {
         for (entry, responder) in entries {
+            self.memory.as_mut().map_or(Ok(()), |memory| memory.check_entry(entry.log_id.index))?;
+            let entry = if let Some(log) = &self.log { log.complete(entry)? } else { entry };
             let answer = self.apply_one(entry.log_id, entry.payload)?;
             if let Some(responder) = responder {
                 responder.send(answer);
@@ -243,6 +257,7 @@ impl RaftStateMachine<Types> for StateMachine {
     }
 
     async fn install_snapshot(&mut self, meta: &SnapshotMeta, content: SnapshotContent) -> io::Result<()> {
+        let memory = self.memory.clone().filter(|_| matches!(content, SnapshotContent::File(_)));
         let file = match content {
             SnapshotContent::File(file) => file,
             SnapshotContent::Skipped => return Err(io::Error::other("a skipped snapshot cannot be installed")),
@@ -254,7 +269,7 @@ impl RaftStateMachine<Types> for StateMachine {
         };
         self.compaction.set_snapshot(meta, &file);
         let files = self.files.clone();
-        let (state, bytes) = self.env.blocking(move || snapshot::read_state(&files, &file)).await?;
+        let (state, bytes) = self.env.blocking(move || snapshot::read_state(&files, &file, memory)).await?;
         if state.feature_level() > self.supported {
             return Err(invalid(CodecError::UnknownVersion {
                 found: state.feature_level().0,

@@ -77,7 +77,7 @@ impl Store {
         let mut first = 0;
         if let Some(file) = self.files.latest()? {
             membership = snapshot::open(&self.files, &file)?.0.last_membership.membership().clone();
-            state = snapshot::read_state(&self.files, &file)?.0;
+            state = snapshot::read_state(&self.files, &file, None)?.0;
             first = state.applied().index.0 + 1;
         }
         if until.0 < first.max(1) {

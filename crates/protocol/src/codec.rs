@@ -42,11 +42,21 @@ impl Codec {
 
     /// Encodes messages, in order, into as few frames of at most `max_bytes` as possible.
     pub fn encode<M: Message>(self, messages: &[M], max_bytes: usize) -> Result<Vec<Frame>, EncodeError> {
-        self.pack(messages, max_bytes, max_bytes)
+        self.pack(messages, max_bytes, max_bytes)?.collect()
     }
 
     /// Like [`encode`](Self::encode), but a frame exceeds 256 KiB only if a single message does.
     pub fn encode_small<M: Message>(self, messages: &[M], max_bytes: usize) -> Result<Vec<Frame>, EncodeError> {
+        self.pack(messages, SMALL_FRAME_BYTES, max_bytes)?.collect()
+    }
+
+    /// Like [`Self::encode_small`], but encodes each frame only when it is needed.
+    #[doc(hidden)]
+    pub fn small_frames<M: Message>(
+        self,
+        messages: &[M],
+        max_bytes: usize,
+    ) -> Result<impl Iterator<Item = Result<Frame, EncodeError>>, EncodeError> {
         self.pack(messages, SMALL_FRAME_BYTES, max_bytes)
     }
 
@@ -55,31 +65,33 @@ impl Codec {
         messages: &[M],
         target_bytes: usize,
         max_bytes: usize,
-    ) -> Result<Vec<Frame>, EncodeError> {
+    ) -> Result<impl Iterator<Item = Result<Frame, EncodeError>>, EncodeError> {
         let limit = max_bytes.min(LARGEST_FRAME_BYTES);
-        let mut frames = Vec::new();
-        let mut open = FrameBuilder::new::<M>(self);
         for message in messages {
             let kind = message.type_name();
             message.check().map_err(|bounded| EncodeError::Unbounded { kind, bounded })?;
         }
-        let mut rest = messages;
-        while let Some(message) = rest.first() {
-            let (bytes, count) = match self {
-                Self::Json => (json::encode(message), 1),
-                Self::Binary => M::to_binary(rest),
-            };
-            if !open.fits(&bytes, count, limit.min(target_bytes)) {
-                frames.extend(std::mem::replace(&mut open, FrameBuilder::new::<M>(self)).close());
+        let (mut rest, mut next) = (messages, Some(FrameBuilder::new::<M>(self)));
+        Ok(std::iter::from_fn(move || {
+            let (mut open, mut full) = (next.take()?, None);
+            while full.is_none() {
+                let Some(message) = rest.first() else { return open.close().map(Ok) };
+                let (bytes, count) = match self {
+                    Self::Json => (json::encode(message), 1),
+                    Self::Binary => M::to_binary(rest),
+                };
+                if !open.fits(&bytes, count, limit.min(target_bytes)) {
+                    full = std::mem::replace(&mut open, FrameBuilder::new::<M>(self)).close();
+                }
+                if !open.fits(&bytes, count, limit) {
+                    return Some(Err(EncodeError::TooLarge { kind: message.type_name(), bytes: bytes.len(), limit }));
+                }
+                open.push(&bytes, count);
+                rest = &rest[count..];
             }
-            if !open.fits(&bytes, count, limit) {
-                return Err(EncodeError::TooLarge { kind: message.type_name(), bytes: bytes.len(), limit });
-            }
-            open.push(&bytes, count);
-            rest = &rest[count..];
-        }
-        frames.extend(open.close());
-        Ok(frames)
+            next = Some(open);
+            full.map(Ok)
+        }))
     }
 
     /// Decodes a frame of at most `max_bytes`. One invalid message rejects the whole frame.

@@ -55,6 +55,7 @@ mod quorum_check;
 mod registration;
 mod results;
 pub(crate) mod schedules;
+mod send_window;
 mod sessions;
 mod store_upkeep;
 mod sweeper;

@@ -111,6 +111,8 @@ pub(crate) struct Batch {
     /// A transfer of large arguments. It starts after `messages` and replaces any unfinished transfer. Later batches do
     /// not wait for it.
     pub(crate) transfer: Option<Arc<Transfer>>,
+    /// Counts the arguments in `messages` until they are written.
+    pub(crate) room: Option<OwnedSemaphorePermit>,
 }
 
 /// The sending end of one session's outgoing queue. Dropping it closes the session.

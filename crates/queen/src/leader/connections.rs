@@ -12,6 +12,7 @@ use antfarm_scheduler::{Capability, ForagerCapacity};
 use tokio::sync::oneshot;
 
 use super::large_arguments::SessionArguments;
+use super::send_window::SendWindow;
 use crate::sessions::{Batch, ForagerHistory, ForagerLog, SessionId, SessionSender, Transfer};
 
 /// Maximum number of pending log requests per connection. The same limit applies to history requests.
@@ -37,6 +38,7 @@ impl Connections {
             extensions: Vec::new(),
             unsent: Vec::new(),
             arguments: SessionArguments::default(),
+            window: SendWindow::new(),
             transfer: None,
             log_requests: BTreeMap::new(),
             history_requests: BTreeMap::new(),
@@ -91,6 +93,7 @@ pub(super) struct Connection {
     extensions: Vec<Extension>,
     unsent: Vec<QueenMessage>,
     pub(super) arguments: SessionArguments,
+    pub(super) window: SendWindow,
     transfer: Option<Arc<Transfer>>,
     log_requests: BTreeMap<u64, oneshot::Sender<ForagerLog>>,
     history_requests: BTreeMap<u64, oneshot::Sender<ForagerHistory>>,
@@ -181,6 +184,7 @@ impl Connection {
             extensions: std::mem::take(&mut self.extensions),
             messages: std::mem::take(&mut self.unsent),
             transfer: self.transfer.take(),
+            room: self.window.take(),
         })
     }
 }

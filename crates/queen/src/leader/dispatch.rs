@@ -40,7 +40,7 @@ pub(super) struct Dispatcher {
     exhausted_at: Option<ForagerNo>,
     large_arguments: LargeArguments,
     item_keys: ItemKeys,
-    /// Whether an assignment of the last dispatch still waits for its large arguments or its idempotency key.
+    /// Whether an assignment of the last dispatch still waits for its large arguments, its idempotency key or room.
     awaits_transfer: bool,
 }
 
@@ -147,6 +147,7 @@ impl Dispatcher {
         let (now, epoch) = (context.clock.now(), context.epoch);
         let recheck = std::mem::take(&mut self.recheck);
         self.large_arguments.release_idle(connections, now.elapsed);
+        self.large_arguments.memory_bytes = context.shared.capacity.memory_bytes();
         self.awaits_transfer = false;
         self.item_keys.renew_budget();
         context.read(|state| {
@@ -245,7 +246,7 @@ struct DispatchPass<'a> {
 
 impl DispatchPass<'_> {
     /// Sends the missing assignments and cancellations for the forager's open attempts. Returns whether an assignment
-    /// waits for its large arguments or its idempotency key.
+    /// waits for its large arguments, its idempotency key or room in the send window.
     fn send_open(
         &mut self,
         forager: &Forager,
@@ -273,10 +274,14 @@ impl DispatchPass<'_> {
             // The forager starts attempts in the order sent, so send prefetched attempts last. Otherwise they could
             // take slots that were assigned to other attempts.
             unsent.sort_by_key(|(id, needs_slot)| (!needs_slot, id.fence));
+        } else if connection.window.is_behind {
+            unsent.sort_by_key(|(id, _)| id.fence); // otherwise an older graph's new attempts would always come first
         }
         let (mut keys, mut with_rate, mut without_rate) = (Vec::new(), Vec::new(), Vec::new());
         for (id, needs_slot) in unsent {
-            if self.builder.is_budget_exhausted() {
+            connection.window.is_behind = self.builder.is_budget_exhausted() || connection.window.is_full();
+            if connection.window.is_behind {
+                waits = true;
                 break;
             }
             let Some(delivery) = self.prepare(forager, id, connection, &mut keys) else { continue };
@@ -290,6 +295,7 @@ impl DispatchPass<'_> {
                         let has_rate = self.state.node_has_rate(id.instance.graph, id.instance.node);
                         if has_rate { &mut with_rate } else { &mut without_rate }.push(assign.attempt);
                     }
+                    connection.window.add(&assign.work);
                     connection.queue(assign);
                     self.assigned.push(id);
                     attempts.insert(id, TrackedAttempt::sent(self.now));

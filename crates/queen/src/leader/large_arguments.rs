@@ -17,6 +17,9 @@ use crate::sessions::Transfer;
 /// size.
 const MAX_BYTES: usize = 128 << 20;
 
+/// The memory divided by this replaces `MAX_BYTES`, if that is less.
+const SHARE_OF_MEMORY: u64 = 16;
+
 /// Queen and forager release arguments that no assignment has used for this long.
 const MAX_IDLE: Span = Span(10_000);
 
@@ -25,7 +28,11 @@ const LEVEL_1_BYTES: usize = 3 << 20;
 
 /// A cache of the large arguments of all sessions, each stored once, least recently used first.
 #[derive(Default)]
-pub(super) struct LargeArguments(Vec<(Arc<JsonText>, Elapsed)>);
+pub(super) struct LargeArguments {
+    cached: Vec<(Arc<JsonText>, Elapsed)>,
+    /// The memory that this queen may use.
+    pub(super) memory_bytes: Option<u64>,
+}
 
 /// The large arguments that one session's forager has cached or is receiving.
 #[derive(Default)]
@@ -50,11 +57,11 @@ impl LargeArguments {
     /// Whether an attempt with large arguments must wait for another transfer or for memory. Call this first, to avoid
     /// rendering the arguments needlessly.
     pub(super) fn must_wait(&self, session: &SessionArguments, id: AttemptId) -> bool {
-        let in_use = self.0.iter().filter(|(args, _)| Arc::strong_count(args) > 1);
+        let in_use = self.cached.iter().filter(|(args, _)| Arc::strong_count(args) > 1);
         session.transfer.strong_count() > 0
             || match &session.reserved {
                 Some((owner, _)) => *owner != id,
-                None => in_use.map(|(args, _)| args.as_str().len()).sum::<usize>() >= MAX_BYTES,
+                None => in_use.map(|(args, _)| args.as_str().len()).sum::<usize>() >= self.max_bytes(),
             }
     }
 
@@ -94,22 +101,28 @@ impl LargeArguments {
 
     /// Drops arguments that have been unused for `MAX_IDLE`, on this queen and on the foragers.
     pub(super) fn release_idle(&mut self, connections: &mut Connections, now: Elapsed) {
-        let before = self.0.len();
-        self.0.retain(|(args, used_at)| Arc::strong_count(args) > 1 || now.since(*used_at) < MAX_IDLE);
-        if self.0.len() < before {
+        let before = self.cached.len();
+        self.cached.retain(|(args, used_at)| Arc::strong_count(args) > 1 || now.since(*used_at) < MAX_IDLE);
+        if self.cached.len() < before {
             let is_dropped = |args: &Weak<JsonText>| args.strong_count() == 0;
             let stale = connections.iter_mut().filter(|one| one.arguments.args.as_ref().is_some_and(is_dropped));
             stale.for_each(release);
         }
     }
 
+    fn max_bytes(&self) -> usize {
+        let share = self.memory_bytes.and_then(|memory| usize::try_from(memory / SHARE_OF_MEMORY).ok());
+        share.unwrap_or(MAX_BYTES).min(MAX_BYTES)
+    }
+
     fn intern(&mut self, text: &JsonText, now: Elapsed) -> Arc<JsonText> {
-        let known = self.0.iter().position(|(args, _)| **args == *text);
-        let args = known.map_or_else(|| Arc::new(text.clone()), |at| self.0.remove(at).0);
-        self.0.push((Arc::clone(&args), now));
-        let mut bytes: usize = self.0.iter().map(|(args, _)| args.as_str().len()).sum();
-        self.0.retain(|(args, _)| {
-            let is_evicted = bytes > MAX_BYTES && Arc::strong_count(args) == 1;
+        let known = self.cached.iter().position(|(args, _)| **args == *text);
+        let args = known.map_or_else(|| Arc::new(text.clone()), |at| self.cached.remove(at).0);
+        self.cached.push((Arc::clone(&args), now));
+        let max_bytes = self.max_bytes();
+        let mut bytes: usize = self.cached.iter().map(|(args, _)| args.as_str().len()).sum();
+        self.cached.retain(|(args, _)| {
+            let is_evicted = bytes > max_bytes && Arc::strong_count(args) == 1;
             bytes -= if is_evicted { args.as_str().len() } else { 0 };
             !is_evicted
         });
@@ -128,5 +141,19 @@ impl SessionArguments {
 pub(super) fn release(connection: &mut Connection) {
     if std::mem::take(&mut connection.arguments).args.is_some() {
         connection.start_transfer(Transfer { args: None });
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_small_queen_caches_fewer_arguments() {
+        let mut cache = LargeArguments { memory_bytes: Some(8 * SHARE_OF_MEMORY), ..LargeArguments::default() };
+        for number in 1_000..1_010 {
+            cache.intern(&JsonText::new(number.to_string()).expect("it is JSON"), Elapsed(0));
+        }
+        assert_eq!(cache.cached.len(), 2);
     }
 }

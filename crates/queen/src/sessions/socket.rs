@@ -5,7 +5,8 @@ use std::time::Duration;
 
 use antfarm_model::ProtocolLevel;
 use antfarm_protocol::{
-    BundleRead, Codec, Extension, ForagerMessage, Frame, LogBytes, LogChunk, QueenMessage, headers, transfer_time,
+    BundleRead, Codec, EncodeError, Extension, ForagerMessage, Frame, LogBytes, LogChunk, QueenMessage, headers,
+    transfer_time,
 };
 use axum::extract::ws::{CloseFrame, Message, WebSocket, WebSocketUpgrade, close_code};
 use axum::http::HeaderMap;
@@ -293,17 +294,18 @@ async fn write_batches(
 ) -> Option<()> {
     let extensions = batches.iter().flat_map(|batch| &batch.extensions);
     let extensions: Vec<Frame> = extensions.map(|extension| Frame::Text(extension.encode())).collect();
+    let _room: Vec<_> = batches.iter_mut().map(|batch| batch.room.take()).collect();
     let messages: Vec<QueenMessage> = batches.drain(..).flat_map(|batch| batch.messages).collect();
     shared.faults.delay_canaries(&messages).await;
-    let frames = codec
-        .encode_small(&messages, FORAGER_FRAME_BYTES)
-        .inspect_err(|error| tracing::error!(%error, "cannot encode a message for a forager; closing the session"))
-        .ok()?;
+    let log =
+        |error: &EncodeError| tracing::error!(%error, "cannot encode a message for a forager; closing the session");
+    // Assignments share their arguments in memory, but not always in their frames.
+    let frames = codec.small_frames(&messages, FORAGER_FRAME_BYTES).inspect_err(log).ok()?;
     if !extensions.is_empty() {
         write(sink, extensions).await?;
     }
     for frame in frames {
-        write(sink, vec![frame]).await?;
+        write(sink, vec![frame.inspect_err(log).ok()?]).await?;
     }
     Some(())
 }

@@ -12,3 +12,4 @@ mod no_quorum;
 mod queen_replaced;
 mod queens_killed;
 pub(crate) mod schedule_failover;
+mod working_memory;

@@ -14,7 +14,7 @@ use antfarm_model::TokenHash;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use self::http::problem::Problem;
-use self::http::{authenticate, authorize, download, forward, locks, once};
+use self::http::{authenticate, authorize, budget, download, forward, locks, once};
 use self::resources::cluster::{backup, digest};
 use self::resources::nodes::{files::listings::Listings, logs};
 use self::resources::{archive, bundles, store::prune};
@@ -31,6 +31,9 @@ const MAX_INLINE_BYTES: usize = 256 << 10;
 /// Maximum number of large graphs parsed at the same time. Parsing takes about 40 bytes per value, and a document can
 /// have millions of values.
 const MAX_LARGE_GRAPHS: usize = 1;
+
+/// Maximum number of views that blocking threads build at the same time.
+const MAX_LARGE_VIEWS: usize = 2;
 
 /// Maximum number of concurrent multi-part uploads of graphs and bundles. Until a graph is submitted, every queen
 /// stores both its bytes and the decoded graph.
@@ -53,14 +56,16 @@ pub(crate) struct Parts {
     shared: Shared,
     backups: Arc<Semaphore>,
     bodies: Arc<Semaphore>,
+    budget: budget::Budget,
     large_graphs: Arc<Semaphore>,
+    large_views: Arc<Semaphore>,
     uploads: Arc<Semaphore>,
     bundle_uploads: Arc<Semaphore>,
     downloads: Arc<Semaphore>,
     prunes: Arc<Semaphore>,
     listings: Listings,
     archive_reads: Semaphore,
-    large_archived_graph: archive::lookup::LargeGraph,
+    archived_graphs: archive::lookup::LoadedGraphs,
     stored_log_reads: Arc<Semaphore>,
     upload_locks: locks::Locks<u64>,
     request_locks: locks::Locks<antfarm_scheduler::RequestId>,
@@ -95,13 +100,15 @@ impl Api {
             backups: Arc::new(Semaphore::new(backup::MAX_BACKUPS)),
             bodies: Arc::new(Semaphore::new(MAX_BODIES_KIB)),
             large_graphs: Arc::new(Semaphore::new(MAX_LARGE_GRAPHS)),
+            large_views: Arc::new(Semaphore::new(MAX_LARGE_VIEWS)),
+            budget: budget::Budget::default(),
             uploads: Arc::new(Semaphore::new(MAX_UPLOADS)),
             bundle_uploads: Arc::new(Semaphore::new(bundles::MAX_BUNDLE_UPLOADS)),
             downloads: Arc::new(Semaphore::new(download::MAX_DOWNLOADS)),
             prunes: Arc::new(Semaphore::new(prune::MAX_PRUNES)),
             listings: Listings::new(),
             archive_reads: Semaphore::new(archive::MAX_ARCHIVE_READS),
-            large_archived_graph: archive::lookup::LargeGraph::default(),
+            archived_graphs: archive::lookup::LoadedGraphs::default(),
             stored_log_reads: Arc::new(Semaphore::new(logs::MAX_STORED_READS)),
             upload_locks: locks::Locks::new(),
             request_locks: locks::Locks::new(),

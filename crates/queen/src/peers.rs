@@ -13,7 +13,7 @@ use axum::http::{HeaderMap, HeaderName, HeaderValue, Method, Uri, Version, heade
 use futures_util::FutureExt;
 use futures_util::future::join_all;
 use http_body_util::{BodyExt, Limited};
-use hyper::client::conn::http1::{SendRequest, handshake};
+use hyper::client::conn::http1::{Builder, SendRequest};
 use hyper_util::rt::TokioIo;
 use serde::de::DeserializeOwned;
 use tokio::time::timeout;
@@ -26,6 +26,9 @@ const HOP_BY_HOP: [HeaderName; 5] =
 
 /// Maximum size of a status or history response.
 const MAX_RESPONSE_BYTES: usize = 128 << 10;
+
+/// Maximum size of a connection's buffer, which a forwarded response fills if its client is slow.
+const MAX_BUFFER_BYTES: usize = 64 << 10;
 
 /// The route that returns a member's own status.
 pub(crate) const PATH: &str = "/v1/cluster?scope=member";
@@ -121,7 +124,8 @@ impl Shared {
 
     pub(crate) async fn connect_to(&self, address: &str) -> Option<SendRequest<Body>> {
         let stream = self.net.connect(address).await.ok()?;
-        let (sender, connection) = handshake(TokioIo::new(stream)).await.ok()?;
+        let (sender, connection) =
+            Builder::new().max_buf_size(MAX_BUFFER_BYTES).handshake(TokioIo::new(stream)).await.ok()?;
         self.env.spawn(async move {
             let _ = connection.with_upgrades().await; // the pending request reports any failure
         });

@@ -6,6 +6,7 @@
 pub(crate) mod authenticate;
 pub(crate) mod authorize;
 pub(crate) mod body;
+pub(crate) mod budget;
 pub(crate) mod catch_up;
 pub(crate) mod connections;
 pub(crate) mod download;

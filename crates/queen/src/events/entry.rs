@@ -41,7 +41,12 @@ impl EntryEvents {
     }
 
     pub(crate) fn iter(&self) -> impl DoubleEndedIterator<Item = ResolvedEvent<'_>> {
-        self.rows.iter().map(|Row { event, names, is_array }| {
+        self.iter_from(0)
+    }
+
+    /// The events after the first `skipped`, which must not exceed their number.
+    pub(crate) fn iter_from(&self, skipped: usize) -> impl DoubleEndedIterator<Item = ResolvedEvent<'_>> {
+        self.rows[skipped..].iter().map(|Row { event, names, is_array }| {
             let [graph, node, forager, by] = names.each_ref().map(|range| name_at(&self.text, range));
             ResolvedEvent { index: self.index, graph, node, is_array: *is_array, forager, event, by }
         })

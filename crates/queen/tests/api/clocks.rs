@@ -22,6 +22,8 @@ pub(crate) struct Clocks {
     suspended_ms: Arc<AtomicU64>,
     /// Milliseconds added to the wall clock.
     wall_error: Arc<AtomicU64>,
+    /// The memory limit of the queens that start from now on.
+    pub(crate) memory_bytes: Option<u64>,
 }
 
 impl Clocks {
@@ -34,6 +36,7 @@ impl Clocks {
             stalled_ms: Arc::default(),
             suspended_ms: Arc::default(),
             wall_error: Arc::default(),
+            memory_bytes: None,
         }
     }
 
@@ -74,6 +77,10 @@ impl Environment for Clocks {
 
     fn random(&self) -> u64 {
         self.system.random()
+    }
+
+    fn memory_limit(&self) -> Option<u64> {
+        self.memory_bytes
     }
 
     fn spawn(&self, task: Task) {

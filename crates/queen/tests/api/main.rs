@@ -49,3 +49,4 @@ mod upgrades;
 mod views;
 mod wall_time;
 mod wording;
+mod working_memory;

@@ -14,7 +14,7 @@ use crate::metrics::metric;
 /// The response is larger than the network's buffer.
 const LARGE_READ: &str = "GET /openapi.json HTTP/1.1\r\n\r\n";
 
-async fn stall(cluster: &Cluster, queen: usize, sent: &str) -> Stream {
+pub(crate) async fn stall(cluster: &Cluster, queen: usize, sent: &str) -> Stream {
     let mut stream = Net::new(cluster.network.clone()).connect(&http(queen)).await.expect("it listens");
     let _ = stream.write_all(sent.as_bytes()).await; // the queen may refuse it halfway
     stream

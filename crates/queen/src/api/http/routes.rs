@@ -11,6 +11,7 @@ use axum::routing::{MethodFilter, get, on};
 
 use super::authorize::{as_caller, authorize};
 use super::body::BodyLimit;
+use super::budget::count_response;
 use super::forward::FORWARDED;
 use super::handler::Handler;
 use super::indexed::INDEX;
@@ -49,6 +50,9 @@ pub(super) fn router(api: Api, ends: &tunnel::Ends) -> Router {
     let mut router = Router::new();
     for &operation in Operation::ALL {
         let (handler, route) = handler(operation, ends);
+        // A graph's view is small, and its wait must not be repeated.
+        let is_counted = route.is_some() && operation.method() == Method::GET && operation != Operation::ShowGraph;
+        let handler = if is_counted { handler.within(count_response) } else { handler };
         let handler = if operation.takes_request_key() { at_most_once(operation, handler) } else { handler };
         let needs_token = api.shared.options.auth_enabled && matches!(operation.access(), Access::Token(_));
         let handler = if needs_token { as_caller(operation, handler) } else { handler };

@@ -1,6 +1,8 @@
 //! The event stream: server-sent events in log order, resumable by log index at any queen.
 
+use std::collections::VecDeque;
 use std::fmt::Write as _;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use antfarm_api::requests::EventsQuery;
@@ -26,6 +28,9 @@ const KEEP_ALIVE_INTERVAL: Duration = Duration::from_secs(1);
 /// The `retry` field of the stream: how long a client waits before it reconnects.
 const RECONNECT_DELAY_MS: u64 = 500;
 
+/// A chunk of the stream ends with the event that takes it past this size.
+const CHUNK_BYTES: usize = 12 << 10;
+
 const LAST_EVENT_ID: HeaderName = HeaderName::from_static(antfarm_api::headers::LAST_EVENT_ID);
 
 /// Turns off the response buffer of nginx and similar proxies, which would hold events back until it is full.
@@ -35,8 +40,9 @@ const PROXY_BUFFERING: HeaderName = HeaderName::from_static("x-accel-buffering")
 struct EventStream {
     api: Api,
     reader: EventReader,
+    unsent: Unsent,
     graph: Option<String>,
-    /// Every event up to this log index was sent or filtered out.
+    /// Every event up to this log index was sent or filtered out, or is in `unsent`.
     position: LogIndex,
     /// When the next keep-alive is due, unless an event is sent first.
     keep_alive_at: Instant,
@@ -83,6 +89,7 @@ pub(crate) async fn stream(
     let streaming = EventStream {
         api,
         reader,
+        unsent: Unsent::default(),
         graph: from.graph,
         position: since,
         keep_alive_at: Instant::now() + KEEP_ALIVE_INTERVAL,
@@ -109,7 +116,8 @@ impl EventStream {
         if let Some(preamble) = self.preamble.take() {
             return Some(preamble);
         }
-        let text = self.next_events().await?;
+        let rest = self.unsent.next_chunk(self.graph.as_deref())?;
+        let text = if rest.is_empty() { self.next_events().await? } else { rest };
         self.api.check_caller().ok()?;
         self.keep_alive_at = Instant::now() + KEEP_ALIVE_INTERVAL;
         Some(text)
@@ -120,7 +128,8 @@ impl EventStream {
             let head = self.api.shared.events.head();
             match timeout_at(self.keep_alive_at, self.reader.next()).await {
                 Ok(Ok(events)) => {
-                    let text = format_events(events.iter().map(AsRef::as_ref), self.graph.as_deref());
+                    self.unsent = Unsent::new(&events);
+                    let text = self.unsent.next_chunk(self.graph.as_deref())?;
                     self.advance_to(events.last().map_or(head, |last| last.index));
                     if !text.is_empty() {
                         return Some(text);
@@ -145,20 +154,43 @@ impl EventStream {
     }
 }
 
-/// Formats events as server-sent events. Only the last event of a log entry carries the id, so a client that
-/// disconnects in the middle of an entry receives all of it again.
-fn format_events<'a>(entries: impl Iterator<Item = &'a EntryEvents>, graph: Option<&str>) -> String {
-    let mut text = String::new();
-    for entry in entries {
-        let mut events = entry.iter().filter(|event| graph.is_none() || event.graph == graph).peekable();
-        while let Some(event) = events.next() {
-            if events.peek().is_none() {
-                let _ = writeln!(text, "id: {}", event.index); // writing to a String cannot fail
-            }
-            let _ = write!(text, "data: {}\n\n", event.json());
-        }
+/// Entries that a stream has read but not formatted yet. A slow client does not keep them from being evicted.
+#[derive(Default)]
+struct Unsent {
+    entries: VecDeque<Weak<EntryEvents>>,
+    /// How many events of the first entry are done.
+    done: usize,
+}
+
+impl Unsent {
+    fn new(entries: &[Arc<EntryEvents>]) -> Self {
+        Self { entries: entries.iter().map(Arc::downgrade).collect(), done: 0 }
     }
-    text
+
+    /// Formats the next chunk of server-sent events, which is empty if none is left, or `None` if they were evicted.
+    /// Only the last event of a log entry carries the id, so a client that disconnects in the middle of an entry receives
+    /// all of it again.
+    fn next_chunk(&mut self, graph: Option<&str>) -> Option<String> {
+        let mut text = String::new();
+        while let Some(entry) = self.entries.front() {
+            let entry = entry.upgrade()?;
+            let events = entry.iter_from(self.done).zip(self.done..);
+            let mut events = events.filter(|(event, _)| graph.is_none() || event.graph == graph).peekable();
+            while let Some((event, at)) = events.next() {
+                if text.len() >= CHUNK_BYTES {
+                    self.done = at;
+                    return Some(text);
+                }
+                if events.peek().is_none() {
+                    let _ = writeln!(text, "id: {}", event.index); // writing to a String cannot fail
+                }
+                let _ = write!(text, "data: {}\n\n", event.json());
+            }
+            self.entries.pop_front();
+            self.done = 0;
+        }
+        Some(text)
+    }
 }
 
 #[cfg(test)]
@@ -169,34 +201,47 @@ mod tests {
     use super::*;
 
     /// An entry with a `GraphRemoved` event for each graph, and a `Tool` event for each `None`.
-    fn entry(index: u64, graphs: &[Option<&str>]) -> EntryEvents {
+    fn entry(index: u64, graphs: &[Option<&str>]) -> Arc<EntryEvents> {
         let name = |name: &str| Name::new(name).expect("a name");
         let events = graphs.iter().map(|graph| match graph {
             Some(id) => Event::GraphRemoved { graph: GraphNo(1), id: name(id) },
             None => Event::Tool { name: name("t") },
         });
-        EntryEvents::new(&Subjects::default(), LogIndex(index), &events.collect::<Vec<_>>())
+        EntryEvents::new(&Subjects::default(), LogIndex(index), &events.collect::<Vec<_>>()).into()
     }
 
-    fn json(entries: &[EntryEvents], at: usize) -> String {
-        entries.iter().flat_map(EntryEvents::iter).nth(at).expect("an event").json()
+    fn json(entries: &[Arc<EntryEvents>], at: usize) -> String {
+        entries.iter().flat_map(|entry| entry.iter()).nth(at).expect("an event").json()
+    }
+
+    fn format_events(entries: &[Arc<EntryEvents>], graph: Option<&str>) -> String {
+        Unsent::new(entries).next_chunk(graph).expect("they are kept")
+    }
+
+    #[test]
+    fn a_large_entry_is_sent_in_small_chunks_and_not_kept_for_a_slow_client() {
+        let events = [entry(7, &[Some("g"), None].repeat(2_000))];
+        let (mut prompt, mut slow) = (Unsent::new(&events), Unsent::new(&events));
+        let chunks: Vec<_> = std::iter::from_fn(|| prompt.next_chunk(Some("g")).filter(|it| !it.is_empty())).collect();
+        let line = format!("data: {}\n\n", json(&events, 0));
+        assert!(chunks.iter().all(|chunk| chunk.len() < CHUNK_BYTES + 2 * line.len()));
+        assert_eq!(chunks.concat(), format!("{}id: 7\n{line}", line.repeat(1_999)));
+        drop(events);
+        assert_eq!(slow.next_chunk(None), None);
     }
 
     #[test]
     fn only_the_last_event_of_a_log_entry_carries_the_event_id() {
         let events = [entry(7, &[None, Some("g")]), entry(9, &[Some("h")])];
         let [tool, g, h] = [0, 1, 2].map(|at| json(&events, at));
-        assert_eq!(
-            format_events(events.iter(), None),
-            format!("data: {tool}\n\nid: 7\ndata: {g}\n\nid: 9\ndata: {h}\n\n")
-        );
+        assert_eq!(format_events(&events, None), format!("data: {tool}\n\nid: 7\ndata: {g}\n\nid: 9\ndata: {h}\n\n"));
         assert_eq!(tool, r#"{"index":7,"type":"tool","tool":"t"}"#);
     }
 
     #[test]
     fn a_graph_filter_drops_events_that_are_not_about_that_graph() {
         let events = [entry(7, &[Some("g"), Some("h")]), entry(8, &[None])];
-        assert_eq!(format_events(events.iter(), Some("g")), format!("id: 7\ndata: {}\n\n", json(&events, 0)));
-        assert_eq!(format_events(events.iter(), Some("x")), "");
+        assert_eq!(format_events(&events, Some("g")), format!("id: 7\ndata: {}\n\n", json(&events, 0)));
+        assert_eq!(format_events(&events, Some("x")), "");
     }
 }

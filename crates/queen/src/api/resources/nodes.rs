@@ -84,7 +84,7 @@ pub(crate) async fn show(api: Api, Path((id, node)): Path<(String, String)>, _: 
         return api.run_with_parse_permit(move || Json(snapshot.node_report(node_ref)).into_response()).await;
     }
     if snapshot.graph.shape().options(node_ref.node).condition.is_some() {
-        return Ok(api.shared.env.blocking(move || Json(snapshot.node_report(node_ref)).into_response()).await);
+        return Ok(api.build_large_view(move || Json(snapshot.node_report(node_ref)).into_response()).await);
     }
     Ok(Json(api.build_view(snapshot, move |snapshot| snapshot.node_report(node_ref)).await).into_response())
 }

@@ -7,12 +7,13 @@ use antfarm_model::{ForagerNo, LogIndex, Name, Series};
 use antfarm_scheduler::{AttemptId, LoadError, Loader, State};
 use antfarm_store::{Archive, ArchiveError, ArchivedGraph, ArchivedLog, Extent, StoredLog};
 use futures_util::future::BoxFuture;
-use tokio::sync::{Mutex, oneshot};
+use tokio::sync::{Mutex, OwnedSemaphorePermit, Semaphore, oneshot};
 use tokio::time::timeout;
 
 use crate::api::Api;
 use crate::api::http::problem::{Kind, Problem};
 use crate::api::resources::graphs::snapshot::{GraphSnapshot, no_such_graph};
+use crate::api::resources::graphs::upload::acquire_permit;
 
 /// Graphs that take more bytes than this in the archive are loaded one at a time.
 const MAX_SMALL_BYTES: u64 = 1 << 20;
@@ -31,11 +32,23 @@ pub(crate) struct Loaded {
     archive: Archive,
     extent: Extent,
     logs: Vec<ArchivedLog>,
+    _permit: OwnedSemaphorePermit,
 }
 
-/// The latest large graph. A task owns it until its time is over or the sender is dropped.
-#[derive(Default)]
-pub(crate) struct LargeGraph(Mutex<Option<(Weak<Loaded>, oneshot::Sender<()>)>>);
+/// Limits the archived graphs in memory. Each holds a permit from before it is read until it is freed.
+pub(crate) struct LoadedGraphs {
+    small: Arc<Semaphore>,
+    large: Arc<Semaphore>,
+    /// The latest large graph. A task owns it until its time is over or the sender is dropped.
+    latest: Mutex<Option<(Weak<Loaded>, oneshot::Sender<()>)>>,
+}
+
+impl Default for LoadedGraphs {
+    fn default() -> Self {
+        let [small, large] = [super::MAX_ARCHIVE_READS, 1].map(|count| Arc::new(Semaphore::new(count)));
+        Self { small, large, latest: Mutex::default() }
+    }
+}
 
 impl Api {
     /// Takes a snapshot of a current or archived graph. `reference` is `ID` for the latest graph with that id, or
@@ -52,8 +65,9 @@ impl Api {
         Box::pin(async move {
             let (archive, extent, at) = self.locate_archived(reference).await?;
             let loaded = if extent.bytes <= MAX_SMALL_BYTES {
+                let permit = acquire_permit(&self.archived_graphs.small, "archived graphs are being read").await?;
                 let graph = self.read_archive(read_graph(&archive, extent)).await?;
-                self.load(archive, extent, graph).await?
+                self.load(archive, extent, graph, permit).await?
             } else {
                 // A task of its own finishes the load even if the client gives up, so that a retry finds it.
                 self.shared.env.within(self.clone().load_large(archive, extent)).await?
@@ -106,13 +120,14 @@ impl Api {
     }
 
     async fn load_large(self, archive: Archive, extent: Extent) -> Result<Arc<Loaded>, Problem> {
-        let mut latest = self.large_archived_graph.0.lock().await;
+        let mut latest = self.archived_graphs.latest.lock().await;
         if let Some(loaded) = latest.as_ref().and_then(|(kept, _)| kept.upgrade()).filter(|it| it.extent == extent) {
             return Ok(loaded);
         }
         *latest = None;
+        let permit = acquire_permit(&self.archived_graphs.large, "large archived graphs are being read").await?;
         let graph = read_graph(&archive, extent).await?;
-        let loaded = self.load(archive, extent, graph).await?;
+        let loaded = self.load(archive, extent, graph, permit).await?;
         let ((release, released), kept, env) = (oneshot::channel(), Arc::clone(&loaded), self.shared.env.clone());
         self.shared.env.spawn(async move {
             let _ = timeout(LARGE_KEPT_FOR, released).await; // either one frees the graph
@@ -122,10 +137,18 @@ impl Api {
         Ok(loaded)
     }
 
-    async fn load(&self, archive: Archive, extent: Extent, (graph, loader): ReadGraph) -> Result<Arc<Loaded>, Problem> {
+    async fn load(
+        &self,
+        archive: Archive,
+        extent: Extent,
+        (graph, loader): ReadGraph,
+        permit: OwnedSemaphorePermit,
+    ) -> Result<Arc<Loaded>, Problem> {
         let load = move || {
             let state = loader.and_then(|loader| loader.finish());
-            state.map(|state| Arc::new(Loaded { state, foragers: graph.foragers, archive, extent, logs: graph.logs }))
+            state.map(|state| {
+                Arc::new(Loaded { state, foragers: graph.foragers, archive, extent, logs: graph.logs, _permit: permit })
+            })
         };
         let loaded = self.shared.env.blocking(load).await;
         loaded.map_err(|error| Problem::new(Kind::FilesGone, format!("cannot load the archived graph: {error}")))

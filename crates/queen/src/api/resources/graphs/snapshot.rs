@@ -81,8 +81,14 @@ impl Api {
         if snapshot.graph.counts().total() <= MAX_INLINE {
             f(&snapshot)
         } else {
-            self.shared.env.blocking(move || f(&snapshot)).await
+            self.build_large_view(move || f(&snapshot)).await
         }
+    }
+
+    /// Waits for its turn, then runs `f` on a blocking thread. The turn lasts until the caller has the view.
+    pub(crate) async fn build_large_view<T: Send + 'static>(&self, f: impl FnOnce() -> T + Send + 'static) -> T {
+        let turn = self.large_views.clone().acquire_owned().await;
+        self.shared.env.blocking(move || (f(), turn)).await.0
     }
 }
 

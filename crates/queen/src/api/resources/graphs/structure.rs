@@ -18,7 +18,7 @@ use crate::convert::ToApi;
 pub(crate) async fn show(api: Api, Path(id): Path<String>, uri: Uri) -> Result<Response, Problem> {
     let (snapshot, nodes) = select(&api, &id, &uri).await?;
     // Always use a blocking thread, because even a graph with few instances can have many edges.
-    Ok(api.shared.env.blocking(move || Json(structure(&snapshot, &nodes)).into_response()).await)
+    Ok(api.build_large_view(move || Json(structure(&snapshot, &nodes)).into_response()).await)
 }
 
 pub(crate) async fn progress(api: Api, Path(id): Path<String>, uri: Uri) -> Result<Indexed<ProgressReport>, Problem> {

@@ -40,7 +40,10 @@ pub(crate) async fn submit(
 
     let has_bundle = options.bundle.is_some();
     let read = move |body: &[u8], reader: &Reader<'_>| reader.read(body, &options).map_err(Problem::invalid);
-    let graph = api.with_reader(body, read).await?;
+    // Aliases and parameters can make a graph far larger than its body, which is already counted.
+    let growth = |graph: &ParsedGraph| graph.bytes.len().saturating_sub(2 * body.len()) as u64;
+    let counted = api.within_budget(|| api.with_reader(body.clone(), read.clone()), growth).await?;
+    let graph = counted.value;
     if has_bundle || graph.producer.is_some() {
         api.require_files_level().await?;
     }
@@ -167,8 +170,7 @@ impl Api {
     ) -> Result<T, Problem> {
         let permit = acquire_permit(&self.large_graphs, "large graphs are waiting to be parsed").await?;
         // The closure owns the permit, so it is held until parsing ends even if the client disconnects.
-        let read = move || (read(), drop(permit)).0;
-        Ok(self.shared.env.blocking(read).await)
+        Ok(self.shared.env.blocking(move || (read(), permit)).await.0)
     }
 }
 

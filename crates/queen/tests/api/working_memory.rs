@@ -1,0 +1,57 @@
+//! Large responses, expanded graphs and assignments wait for room, and small requests pass them.
+
+use std::time::Duration;
+
+use antfarm_protocol::{Hello, QueenMessage};
+use axum::http::Request;
+use serde_json::json;
+use tokio::time::{sleep, timeout};
+
+use crate::cluster::Cluster;
+use crate::contract::send;
+use crate::forager::{Forager, hello};
+use crate::slow_clients::stall;
+
+const SECOND: Duration = Duration::from_secs(1);
+
+#[tokio::test(start_paused = true)]
+async fn large_reads_and_expanding_graphs_wait_while_a_slow_reader_holds_the_budget() {
+    let mut cluster = Cluster::of(1, &[("limits.state_bytes", "64MiB")]).await;
+    cluster.clocks.memory_bytes = Some(8 << 20);
+    cluster.restart_with(1, |_| ()).await;
+    let (text, copies) = ("x".repeat(10_000), ", *x".repeat(60));
+    let graph = |id| format!("id: {id}\nnodes:\n  a: {{tool: echo, args: [&x {text}{copies}]}}\n");
+    cluster.client().submit(graph("g"), "application/yaml").await.expect("it is valid");
+    let slow = stall(&cluster, 1, "GET /v1/graphs/g/nodes/a HTTP/1.1\r\n\r\n").await;
+    sleep(SECOND).await;
+
+    let get = async |path| send(&cluster, 1, Request::get(path), "").await;
+    assert_eq!(get("/v1/graphs/g/nodes/a").await.status(), 429);
+    let other = graph("h");
+    let mut submitted = Box::pin(send(&cluster, 1, Request::post("/v1/graphs"), &other));
+    let mut read = Box::pin(get("/v1/graphs/g/nodes/a"));
+    assert!(timeout(SECOND, &mut submitted).await.is_err() && timeout(SECOND, &mut read).await.is_err());
+    assert_eq!(get("/v1/graphs/g/nodes").await.status(), 200);
+    cluster.submit("small").await;
+
+    drop(slow);
+    assert_eq!(submitted.await.status(), 201);
+    let body = axum::body::to_bytes(read.await.into_body(), usize::MAX).await.expect("it is complete");
+    assert_eq!(serde_json::from_slice::<serde_json::Value>(&body).expect("it is JSON")["args"][60], text);
+}
+
+#[tokio::test(start_paused = true)]
+async fn only_a_few_large_assignments_are_queued_for_a_forager_that_does_not_read() {
+    let cluster = Cluster::of(1, &[]).await;
+    let (mut forager, _) = Forager::registered(&cluster, Hello { slots: 24, ..hello("f") }).await;
+    let node = |number| (format!("n{number}"), json!({"tool": "echo", "args": "x".repeat(300_000)}));
+    let graph = json!({"id": "g", "nodes": (0..24).map(node).collect::<serde_json::Map<_, _>>()});
+    cluster.client().submit(graph.to_string(), "application/json").await.expect("it is valid");
+    sleep(SECOND / 4).await;
+    let is_assign = |message: &QueenMessage| matches!(message, QueenMessage::Assign(_));
+    let queued = forager.heartbeat().await.1.into_iter().filter(is_assign).count();
+    assert!((1..=8).contains(&queued), "{queued}");
+    for _ in queued..24 {
+        forager.receive_until(|message| is_assign(&message).then_some(())).await;
+    }
+}

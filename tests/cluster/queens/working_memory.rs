@@ -1,0 +1,70 @@
+//! Queens with little memory survive large reads, and say so if their stored state does not fit.
+
+use std::io::{Read as _, Write as _};
+use std::net::TcpStream;
+use std::os::unix::fs::PermissionsExt as _;
+
+use antfarm_testkit::{Cluster, Queen, wait_until};
+use anyhow::ensure;
+use serde_json::json;
+
+use crate::support::fixtures::{GRAPH_TIMEOUT, array, single};
+
+fn restart_with_memory(cluster: &Cluster, queen: &Queen, mib: u64) {
+    // Each thread's stack counts against the limit, so their number must not depend on the machine.
+    let (kib, binary) = (mib << 10, antfarm_testkit::binary().display());
+    let text = format!("#!/bin/sh\nulimit -d {kib}\nexport TOKIO_WORKER_THREADS=2\nexec '{binary}' \"$@\"\n");
+    let script = cluster.scratch().write(&format!("{}-{mib}", queen.name()), &text);
+    std::fs::set_permissions(&script, std::fs::Permissions::from_mode(0o700)).expect("it is ours");
+    if queen.runs() {
+        queen.kill();
+    }
+    queen.start_with(&script);
+}
+
+#[test]
+#[ignore = "moves hundreds of megabytes"]
+fn small_queens_survive_many_clients_that_do_not_read_their_large_responses() {
+    let cluster = Cluster::spec().exclusive().foragers(1).slots(32).start();
+    cluster.queens().iter().for_each(|queen| restart_with_memory(&cluster, queen, 384));
+    cluster.submit(&array("g", "echo", 130, &json!("x".repeat(60_000))));
+    cluster.wait_for_success("g", GRAPH_TIMEOUT);
+    let path = "/v1/graphs/g/results?limit=1000";
+    let stall = |queen: &Queen| {
+        let mut stream = TcpStream::connect(queen.http().url().trim_start_matches("http://")).expect("it listens");
+        write!(stream, "GET {path} HTTP/1.1\r\n\r\n").expect("it reads");
+        stream
+    };
+    let stalled: Vec<_> = cluster.queens().iter().cycle().take(120).map(stall).collect();
+    for mut stream in &stalled {
+        stream.read_exact(&mut [0]).expect("the queen responds");
+    }
+    drop(stalled);
+    assert!(wait_until("room", GRAPH_TIMEOUT, || cluster.get(path)?.ok())["results"][129].is_object());
+    assert!(cluster.queens().iter().all(|queen| queen.runs()));
+}
+
+#[test]
+#[ignore = "moves hundreds of megabytes"]
+fn a_queen_whose_snapshot_or_log_does_not_fit_says_how_much_memory_it_needs() {
+    for (settings, need) in [
+        ("storage.snapshot_floor = '1GiB'", "of the log; at that rate it needs about"),
+        ("storage.snapshot_floor = '96MiB'\nstorage.entries_kept = 16", "of the snapshot; at that rate it needs about"),
+    ] {
+        let cluster = Cluster::spec().exclusive().foragers(0).queen_settings(settings).start();
+        for number in 0..260 {
+            cluster.submit(&single(&format!("g{number}"), "echo", &json!("x".repeat(450_000))));
+        }
+        cluster.agrees();
+        let queen = cluster.followers()[0];
+        wait_until("the snapshot", GRAPH_TIMEOUT, || {
+            ensure!(queen.log().contains("snapshot written") == need.contains("snapshot"));
+            Ok(())
+        });
+        restart_with_memory(&cluster, queen, 128);
+        let log = queen.log();
+        assert!(log.contains("does not fit into this queen's 128 MiB") && log.contains(need), "{log}");
+        restart_with_memory(&cluster, queen, 384);
+        assert!(queen.runs(), "{}", queen.log());
+    }
+}

@@ -16,14 +16,12 @@ fn restart_with_memory(cluster: &Cluster, queen: &Queen, mib: u64) {
     let text = format!("#!/bin/sh\nulimit -d {kib}\nexport TOKIO_WORKER_THREADS=2\nexec '{binary}' \"$@\"\n");
     let script = cluster.scratch().write(&format!("{}-{mib}", queen.name()), &text);
     std::fs::set_permissions(&script, std::fs::Permissions::from_mode(0o700)).expect("it is ours");
-    if queen.runs() {
-        queen.kill();
-    }
+    queen.kill();
     queen.start_with(&script);
 }
 
 #[test]
-#[ignore = "moves hundreds of megabytes"]
+#[ignore = "needs a gigabyte of memory"]
 fn small_queens_survive_many_clients_that_do_not_read_their_large_responses() {
     let cluster = Cluster::spec().exclusive().foragers(1).slots(32).start();
     cluster.queens().iter().for_each(|queen| restart_with_memory(&cluster, queen, 384));
@@ -45,7 +43,7 @@ fn small_queens_survive_many_clients_that_do_not_read_their_large_responses() {
 }
 
 #[test]
-#[ignore = "moves hundreds of megabytes"]
+#[ignore = "needs a gigabyte of memory"]
 fn a_queen_whose_snapshot_or_log_does_not_fit_says_how_much_memory_it_needs() {
     for (settings, need) in [
         ("storage.snapshot_floor = '1GiB'", "of the log; at that rate it needs about"),

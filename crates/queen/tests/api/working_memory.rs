@@ -19,7 +19,7 @@ async fn large_reads_and_expanding_graphs_wait_while_a_slow_reader_holds_the_bud
     let mut cluster = Cluster::of(1, &[("limits.state_bytes", "64MiB")]).await;
     cluster.clocks.memory_bytes = Some(8 << 20);
     cluster.restart_with(1, |_| ()).await;
-    let (text, copies) = ("x".repeat(10_000), ", *x".repeat(60));
+    let (text, copies) = ("x".repeat(8_000), ", *x".repeat(60));
     let graph = |id| format!("id: {id}\nnodes:\n  a: {{tool: echo, args: [&x {text}{copies}]}}\n");
     cluster.client().submit(graph("g"), "application/yaml").await.expect("it is valid");
     let slow = stall(&cluster, 1, "GET /v1/graphs/g/nodes/a HTTP/1.1\r\n\r\n").await;

@@ -178,7 +178,7 @@ function labels(forager: Details): string[] {
 }
 
 function State({ forager }: { forager: Details }): JSX.Element {
-  const { state, quarantine, tool_quarantines = [] } = forager;
+  const { state, quarantine, tool_quarantines = [], command_quarantines = [] } = forager;
   return (
     <>
       <Badge state={state} as={state === "ready" ? "good" : undefined} />
@@ -191,6 +191,11 @@ function State({ forager }: { forager: Details }): JSX.Element {
       {tool_quarantines.map(({ tool, left_ms, failures }) => (
         <small key={tool}>
           {tool} is quarantined for {duration(left_ms)} after {plural(failures, "failure")}
+        </small>
+      ))}
+      {command_quarantines.map(({ node, left_ms }, at) => (
+        <small key={at}>
+          the command of {node ?? "a removed node"} is quarantined for {duration(left_ms)}
         </small>
       ))}
     </>
@@ -229,7 +234,7 @@ function Lease({ forager: { heard_ms_ago, state } }: { forager: Details }): JSX.
 }
 
 function Drain({ forager }: { forager: Details }): JSX.Element | null {
-  const { name, state, draining, quarantine, tool_quarantines } = forager;
+  const { name, state, draining, quarantine, tool_quarantines, command_quarantines } = forager;
   if (["lost", "stopped", "revoked"].includes(state)) return null;
   const params = { path: { name } };
   const undrain = (): Promise<string> =>
@@ -238,7 +243,7 @@ function Drain({ forager }: { forager: Details }): JSX.Element | null {
     call(api.POST("/v1/foragers/{name}/drain", { params })).then(() => `${name} is draining.`);
   return (
     <span class="actions">
-      {(draining || quarantine || tool_quarantines?.length) && (
+      {(draining || quarantine || tool_quarantines?.length || command_quarantines?.length) && (
         <Action label={draining ? "Undrain" : "End quarantine"} needs="operate" run={undrain} />
       )}
       {!draining && (

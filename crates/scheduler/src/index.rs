@@ -68,6 +68,8 @@ pub(crate) struct Index {
     pub(crate) allocations: allocations::Allocations,
     /// The foragers that choose their prefetch depth automatically.
     pub(crate) auto_prefetching: BTreeSet<ForagerNo>,
+    /// The foragers with a trial or a quarantined command.
+    pub(crate) restricted: BTreeSet<ForagerNo>,
     pub(crate) changed: Changed,
     pub(crate) throttle: Throttle,
     /// The ranks of waiting graphs; `None` unless the order is `fair`.
@@ -133,6 +135,11 @@ impl Index {
         self.free.refresh(forager);
         self.allocations.refresh(forager);
         self.changed.touch(forager.no, at);
+        if forager.standing.restricts_nodes() {
+            self.restricted.insert(forager.no);
+        } else {
+            self.restricted.remove(&forager.no);
+        }
         if forager.prefetch_tools.is_some() {
             self.auto_prefetching.insert(forager.no);
         } else {

@@ -9,6 +9,7 @@ mod foragers;
 mod invariants;
 mod limits;
 mod pending;
+mod quarantine;
 mod render;
 mod requests;
 mod resources;

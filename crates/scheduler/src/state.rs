@@ -33,6 +33,7 @@ mod shape;
 mod tombstone;
 mod tool;
 mod turns;
+mod work;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -97,6 +98,7 @@ pub(crate) use tombstone::Tombstone;
 pub use tool::Tool;
 pub(crate) use tool::ToolRecord;
 pub(crate) use turns::Turns;
+pub(crate) use work::{CommandDigest, Work};
 
 /// In a cluster that was never restored, each epoch and fence contains `Core::generation`, shifted left by this many
 /// bits.

@@ -13,6 +13,8 @@ use crate::hostile::session::Session;
 /// The number of consecutive scheduling rounds with a rejection after which a forager is quarantined.
 const REJECTS: usize = 8;
 
+const FAILS_ON_THE_FIRST: &str = "pwd | grep -qv forager-1 && sleep 0.1";
+
 fn heartbeat(session: &mut Session, sequence: u64) {
     session.send_json(&json!({
         "type": "forager.heartbeat", "epoch_seen": 0, "sequence": sequence, "running_digest": 0,
@@ -76,17 +78,39 @@ fn a_forager_that_rejects_everything_is_quarantined() {
 
 #[test]
 fn a_quarantined_tool_shows_in_the_list_a_metric_and_an_alarm_until_it_is_lifted() {
-    let cluster = Cluster::spec().foragers(2).script("job", "grep -q good").start();
+    let cluster = Cluster::spec().foragers(2).script("job", FAILS_ON_THE_FIRST).start();
+    cluster.put_tool("job", r#"{"cost_class": "cpu", "effects": "pure"}"#);
+    check_signs(&cluster, json!({"tool": "job"}), "ready (job quarantined)", "no job work");
+}
+
+#[test]
+fn a_quarantined_command_shows_in_the_list_a_metric_and_an_alarm_until_it_is_lifted() {
+    let cluster = Cluster::spec().foragers(2).forager_settings("allow_shell = true\n").start();
+    check_signs(&cluster, json!({"run": FAILS_ON_THE_FIRST}), "ready (1 command quarantined)", "the command of bad/n");
+}
+
+#[test]
+fn small_graphs_move_to_another_forager_after_the_first_has_failed_several() {
+    let cluster = Cluster::spec().foragers(2).script("job", "exit 1").start();
     cluster.put_tool("job", r#"{"cost_class": "cpu", "effects": "pure", "retries": 0}"#);
-    cluster.submit(&json!({"id": "good", "nodes": {"n": {"tool": "job", "pin": "forager-2", "args": "good"}}}));
-    cluster.wait_for_success("good", SHORT_TIMEOUT);
-    let failing = json!({"tool": "job", "pin": "forager-1", "array": {"count": 500}});
-    cluster.submit(&json!({"id": "bad", "on_failure": "continue", "nodes": {"n": failing}}));
+    let ran_on = |number: usize| {
+        let id = format!("g{number}");
+        cluster.submit(&json!({"id": id, "nodes": {"only": {"tool": "job"}}}));
+        wait_for_end(&cluster, &id, "only");
+        attempts(&cluster, &id, "only")[0]["forager"].clone()
+    };
+    let first = ran_on(0);
+    assert!((1..40).any(|number| ran_on(number) != first));
+}
+
+fn check_signs(cluster: &Cluster, mut node: Value, listed: &str, shown: &str) {
+    (node["array"], node["retries"]) = (json!({"count": 2_000}), json!(0));
+    cluster.submit(&json!({"id": "bad", "on_failure": "continue", "nodes": {"n": node}}));
     let await_signs = |are_shown: bool| {
         wait_until("the signs of a quarantine to change", SHORT_TIMEOUT, || {
             let (leader, list) = (cluster.leader(), cluster.antfarm(&["forager", "list"]).exits(0).stdout);
             let signs = [
-                list.contains("ready (job quarantined)"),
+                list.contains(listed),
                 leader.metric("antfarm_tool_quarantines")? > 0.0,
                 leader.metric(r#"antfarm_alarm{name="forager_quarantined"}"#)? > 0.0,
             ];
@@ -95,6 +119,7 @@ fn a_quarantined_tool_shows_in_the_list_a_metric_and_an_alarm_until_it_is_lifted
         });
     };
     await_signs(true);
+    assert!(cluster.antfarm(&["forager", "show", "forager-1"]).exits(0).stdout.contains(shown));
     let _ = cluster.antfarm(&["graph", "cancel", "bad"]).exits(0);
     let _ = cluster.antfarm(&["forager", "undrain", "forager-1"]).exits(0);
     await_signs(false);

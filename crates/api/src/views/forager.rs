@@ -107,6 +107,21 @@ pub struct ForagerStatus {
     /// The forager's persistent workers; omitted if it has had none, or the responding queen is not the leader.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub workers: Option<ForagerWorkers>,
+    /// The `run` commands and Python tasks that are quarantined on this forager, from feature level 4.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub command_quarantines: Vec<CommandQuarantine>,
+}
+
+/// A `run` command or Python task that is temporarily not assigned to a forager.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub struct CommandQuarantine {
+    /// The last node that failed with it, as `GRAPH/NODE`; null if that node no longer exists.
+    pub node: Option<String>,
+    /// Remaining milliseconds.
+    pub left_ms: u64,
+    /// The number of its consecutive attempts that failed quickly on this forager.
+    pub failures: u32,
 }
 
 /// A forager's persistent workers.
@@ -128,7 +143,7 @@ pub struct ForagerWorkers {
 impl ForagerStatus {
     /// Adds a version to a forager's details.
     pub fn new(details: ForagerDetails, version: Option<String>) -> Self {
-        Self { details, version, resources: None, workers: None }
+        Self { details, version, resources: None, workers: None, command_quarantines: Vec::new() }
     }
 }
 

@@ -81,8 +81,9 @@ fn quarantined(state: &State) -> Option<(usize, String)> {
         if penalties.quarantined_until.is_some() {
             return Some(format!("{name} gets no work, because it keeps rejecting it"));
         }
-        let tool = state.tool_name(penalties.quarantined_tools().next()?)?;
-        Some(format!("{name} gets no work for {tool}, which keeps failing there"))
+        let tool = penalties.quarantined_tools().find_map(|tool| Some(state.tool_name(tool)?.as_str()));
+        let work = tool.or(penalties.quarantined_commands().next().map(|_| "one command"))?;
+        Some(format!("{name} gets no work for {work}, which keeps failing there"))
     });
     all.next().map(|first| (1 + all.count(), first))
 }

@@ -113,8 +113,9 @@ fn work(page: &mut Page, state: &State) {
     }
     page.gauges("antfarm_open_attempts", "Attempts that are assigned or running.", "class", open);
     page.gauges("antfarm_foragers", "Registered foragers.", "state", foragers);
-    let tools = state.foragers().filter(|it| !it.lost).flat_map(|it| it.standing.quarantined_tools());
-    page.gauge("antfarm_tool_quarantines", "Quarantined tools, summed over the foragers.", tools.count());
+    let penalties = state.foragers().filter(|it| !it.lost).map(|it| &it.standing);
+    let count: usize = penalties.map(|it| it.quarantined_tools().count() + it.quarantined_commands().count()).sum();
+    page.gauge("antfarm_tool_quarantines", "Quarantined tools and commands, summed over the foragers.", count);
     let slots = [("taken", taken), ("free", slots.saturating_sub(taken))];
     page.gauges("antfarm_slots", "Slots of the foragers that are not lost.", "state", slots);
 }

@@ -47,7 +47,9 @@ impl Step<'_> {
         if !record.tools.contains(&tool.tool) || self.state.is_too_old_for(forager, instances.first()) {
             return Err(Refusal::NoSuchToolThere);
         }
-        if record.standing.tool_quarantined_until(tool.tool).is_some() {
+        if record.standing.tool_quarantined_until(tool.tool).is_some()
+            || self.state.command_quarantined_until(forager, instances.first()).is_some()
+        {
             return Err(Refusal::ToolQuarantined);
         }
         if record.standing.backs_off(instances.graph, instances.node, self.elapsed()).is_some() {

@@ -54,6 +54,7 @@ impl Step<'_> {
         self.state.index.free.remove(forager);
         self.state.index.allocations.remove(forager);
         self.state.index.auto_prefetching.remove(&forager);
+        self.state.index.restricted.remove(&forager);
         self.state.index.changed.forget(forager);
         self.emit(Event::ForagerForgotten { forager, name });
     }

@@ -36,8 +36,8 @@ impl Step<'_> {
             Timer::Quarantine(forager) => {
                 self.change_forager(forager, |record| record.standing.release(now));
             }
-            Timer::ToolQuarantine(forager, tool) => {
-                self.change_forager(forager, |record| record.standing.release_tool(tool, now));
+            Timer::WorkQuarantine(forager, work) => {
+                self.change_forager(forager, |record| record.standing.release_work(work, now));
             }
             Timer::Forget(forager) => self.forget_forager(forager),
             Timer::Upload(upload) => {

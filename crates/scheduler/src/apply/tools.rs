@@ -6,7 +6,7 @@ use std::sync::Arc;
 use antfarm_model::{ForagerNo, Name, ToolNo};
 
 use super::Step;
-use crate::state::ToolRecord;
+use crate::state::{ToolRecord, Work};
 
 impl Step<'_> {
     /// Returns a tool's number, allocating one if the name is new.
@@ -30,7 +30,7 @@ impl Step<'_> {
         }
         let lost: Vec<ToolNo> = before.difference(&tools).copied().collect();
         for tool in &lost {
-            self.clear_tool_quarantine(forager, *tool);
+            self.clear_failures(forager, Work::Tool(*tool));
         }
         self.change_forager(forager, |record| record.tools = Arc::new(tools));
         for tool in lost {

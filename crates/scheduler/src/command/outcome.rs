@@ -136,7 +136,7 @@ pub enum Refusal {
     /// The forager recently rejected this node.
     #[error("the forager recently rejected this node: it can be assigned again after a backoff")]
     BacksOff,
-    /// The tool is quarantined at the forager.
+    /// The tool, or the node's command, is quarantined at the forager.
     #[error("the forager is quarantined for this tool after too many consecutive failures")]
     ToolQuarantined,
     /// The command belongs to a higher feature level than the cluster's.

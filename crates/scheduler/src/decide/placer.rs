@@ -5,6 +5,7 @@
 //! capacity.
 
 mod resources;
+mod skips;
 
 use std::cell::OnceCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -66,6 +67,7 @@ pub(super) struct Placer<'a> {
     by_load: BTreeSet<(i64, ForagerNo)>,
     /// Built on first use.
     ledger: OnceCell<resources::Ledger>,
+    skips: skips::Skips,
 }
 
 impl<'a> Placer<'a> {
@@ -93,6 +95,7 @@ impl<'a> Placer<'a> {
             last: in_flight.last_assigned().or(state.index.last_assigned),
             by_load: BTreeSet::new(),
             ledger: OnceCell::new(),
+            skips: skips::Skips::default(),
         }
     }
 
@@ -100,6 +103,7 @@ impl<'a> Placer<'a> {
     pub(super) fn set_wanted(&mut self, wanted: Capacity) {
         self.wanted = wanted;
         self.first.clear();
+        self.skips = skips::Skips::default();
     }
 
     /// Whether any forager has the wanted capacity left in this class, for any tool.
@@ -135,6 +139,9 @@ impl<'a> Placer<'a> {
     /// Whether the limits allow another attempt from the subqueue, and a forager that could run it has the wanted
     /// capacity.
     pub(super) fn has_place(&mut self, class: CostClass, subqueue: &SubqueueId) -> bool {
+        if self.skips.has_given_up(class, subqueue) {
+            return false;
+        }
         if subqueue.size.is_some() {
             return self.permits.allow(subqueue) && self.may_fit_any(class, subqueue);
         }
@@ -309,11 +316,14 @@ impl<'a> Placer<'a> {
             && !self.in_flight.touches_forager(no)
     }
 
-    /// Whether the forager rejected the node recently, or its protocol level is too low for the node.
+    /// Whether the forager rejected the node recently, keeps failing it, or has too low a protocol level for it.
     fn avoids(&self, no: ForagerNo, id: InstanceId) -> bool {
         let standing = self.state.forager(no).map(|forager| &forager.standing);
         standing.is_some_and(|standing| standing.backs_off(id.graph, id.node, self.now.elapsed).is_some())
             || self.state.is_too_old_for(no, id)
+            || self.state.withheld_until(no, id, self.now.elapsed).is_some()
+            // The work of a graph whose submission is still in flight is unknown.
+            || (self.state.index.restricted.contains(&no) && self.state.graph(id.graph).is_none())
     }
 
     fn open_delta(&self, no: ForagerNo) -> [i64; CLASSES] {

@@ -149,7 +149,7 @@ impl<'a> Queue<'a> {
                 return None;
             }
             let subqueue = self.subqueues[at].0;
-            match placer.place(self.class, subqueue, head.instance) {
+            match placer.place_in_turn(self.class, subqueue, head.instance) {
                 Place::At(forager) => {
                     self.subqueues[at].1.next();
                     self.push_head(placer, at);

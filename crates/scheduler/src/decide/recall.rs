@@ -77,6 +77,7 @@ fn recall_from(
                 && state.meets(forager.no, shape.requires(id.instance.node))
                 && state.supports_files(forager.no, shape.file_support(id.instance.node))
                 && !state.is_too_old_for(forager.no, id.instance)
+                && state.withheld_until(forager.no, id.instance, state.elapsed()).is_none()
         };
         let Some(at) = idle.iter().position(|(forager, _)| may_run(forager)) else { continue };
         idle[at].1 -= 1;

@@ -156,6 +156,7 @@ impl<'a> Planner<'a> {
         request.fits(host.capacity)
             && self.serves(host, *class, subqueue)
             && host.record.standing.backs_off(id.graph, id.node, self.now.elapsed).is_none()
+            && self.state.withheld_until(host.record.no, *id, self.now.elapsed).is_none()
     }
 
     fn serves(&self, Host { record, .. }: &Host<'_>, class: CostClass, subqueue: &SubqueueId) -> bool {

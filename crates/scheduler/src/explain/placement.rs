@@ -199,7 +199,9 @@ impl View<'_> {
         if let Some(obstacle) = self.unmet_requirement(forager) {
             return Some(obstacle);
         }
-        if let Some(until) = standing.tool_quarantined_until(tool) {
+        if let Some(until) =
+            standing.tool_quarantined_until(tool).max(self.state.withheld_until(forager.no, self.id, now))
+        {
             return Some(Obstacle::ToolQuarantined { left: until.since(now) });
         }
         if let Some(until) = standing.backs_off(self.id.graph, self.id.node, now) {

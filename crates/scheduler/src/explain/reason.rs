@@ -314,7 +314,7 @@ pub enum Obstacle {
         /// The reason for the forager's last rejection.
         reason: Option<RejectReason>,
     },
-    /// The tool is quarantined on the forager after too many consecutive quick failures.
+    /// The node's tool or command is quarantined on the forager, or is being tried on others, after too many consecutive quick failures.
     ToolQuarantined {
         /// Time until the quarantine ends.
         left: Span,

@@ -319,7 +319,7 @@ impl fmt::Display for Obstacle {
                 reason.map_or(Ok(()), |reason| write!(f, " (last: {})", reason.as_str()))
             }
             Self::ToolQuarantined { left } => {
-                write!(f, "is quarantined for this tool for {} after too many immediate failures", RoundedSpan(*left))
+                write!(f, "gets no such work for {} after too many immediate failures", RoundedSpan(*left))
             }
             Self::BacksOff { left } => write!(f, "rejected it, and can be assigned it again in {}", RoundedSpan(*left)),
             Self::HasAttempt => f.write_str("already has an attempt of it"),

@@ -5,10 +5,12 @@
 
 use std::collections::BTreeSet;
 
-use antfarm_model::{ContentDigest, Elapsed, ForagerNo, GraphNo, Name, ToolNo, WallTime};
+use antfarm_model::{ContentDigest, Elapsed, ForagerNo, GraphNo, Name, WallTime};
 
 use crate::collections::of_set;
-use crate::state::{AttemptId, Core, ForagerRecord, GraphPhase, GraphRecord, InstanceId, InstanceState, Scheduled};
+use crate::state::{
+    AttemptId, Core, ForagerRecord, GraphPhase, GraphRecord, InstanceId, InstanceState, Scheduled, Work,
+};
 
 /// The event that a timer triggers.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -23,8 +25,8 @@ pub(crate) enum Timer {
     Timeout(AttemptId),
     /// The end of a forager's quarantine.
     Quarantine(ForagerNo),
-    /// The end of a tool's quarantine at a forager.
-    ToolQuarantine(ForagerNo, ToolNo),
+    /// The end of the trial or quarantine of a tool or a command at a forager.
+    WorkQuarantine(ForagerNo, Work),
     /// The removal of a long-lost forager.
     Forget(ForagerNo),
     /// The expiry of an unfinished upload.
@@ -128,7 +130,7 @@ impl Timers {
     /// different orders.
     pub(crate) fn of_foragers(&self, elapsed: Elapsed) -> impl Iterator<Item = &(Elapsed, Timer)> {
         let of_forager =
-            |timer: &Timer| matches!(timer, Timer::Quarantine(_) | Timer::ToolQuarantine(..) | Timer::Forget(_));
+            |timer: &Timer| matches!(timer, Timer::Quarantine(_) | Timer::WorkQuarantine(..) | Timer::Forget(_));
         self.elapsed.iter().filter(move |(moment, timer)| *moment > elapsed && of_forager(timer))
     }
 
@@ -154,9 +156,9 @@ impl Timers {
         if let Some(at) = forager.forget_at {
             self.at_elapsed(at, Timer::Forget(forager.no));
         }
-        for (tool, standing) in forager.standing.tools() {
-            if let Some(until) = standing.quarantined_until {
-                self.at_elapsed(until, Timer::ToolQuarantine(forager.no, tool));
+        for (work, failures) in forager.standing.failing() {
+            if let Some(until) = failures.until() {
+                self.at_elapsed(until, Timer::WorkQuarantine(forager.no, work));
             }
         }
         for (id, attempt) in forager.attempts().filter(|(id, _)| !forager.is_uploading(id)) {

@@ -91,6 +91,7 @@ impl State {
             offers,
             allocations,
             auto_prefetching,
+            restricted,
             throttle,
             shares,
             changed: _,
@@ -125,6 +126,7 @@ impl State {
         assert_eq!(*free, derived.free, "the index of free slots is derived");
         assert_eq!(*allocations, derived.allocations, "the allocated and spare resources are derived");
         assert_eq!(*auto_prefetching, derived.auto_prefetching, "the foragers that size their prefetch are derived");
+        assert_eq!(*restricted, derived.restricted, "the foragers with trials or quarantined commands are derived");
         assert!(timers.covers(&derived.timers, self.core.elapsed), "every timer that is needed is set");
         let of_foragers = |timers: &Timers| timers.of_foragers(self.core.elapsed).cloned().collect::<Vec<_>>();
         assert_eq!(of_foragers(timers), of_foragers(&derived.timers), "foragers have no timer that is not needed");
@@ -246,6 +248,10 @@ fn foragers_keep_their_slots(core: &Core) {
 
         let has = |tool| forager.tools.contains(&tool);
         assert!(forager.standing.is_within_bounds(has), "forager {}: what speaks against it is bounded", forager.name);
+        for (work, failures) in forager.standing.failing() {
+            let is_on_trial = failures.trial_until.is_some();
+            assert!(!is_on_trial || failures.quarantined_until.is_none(), "{work:?}: a quarantine ends its trial");
+        }
     }
 }
 

@@ -1,8 +1,8 @@
 //! A forager's backoffs and quarantines, caused by its rejections and by quick failures of its tools.
 //!
 //! There are three penalties, and each doubles on repetition up to a maximum. A forager that rejects a node gets a
-//! backoff for that node. A forager that keeps rejecting is quarantined. A tool that keeps failing quickly on a forager
-//! is quarantined there, if another forager may run it successfully.
+//! backoff for that node. A forager that keeps rejecting is quarantined. Work that keeps failing quickly on a forager
+//! gets a trial on the others, and is quarantined on the first if it succeeds there.
 
 use std::collections::BTreeMap;
 
@@ -11,6 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use super::ids::InstanceId;
 use super::kinds::RejectReason;
+use super::work::{CommandDigest, Work};
 
 /// The backoff after a forager's first rejection of a node. It doubles with each further rejection, up to the maximum.
 const REJECT_WAIT: Span = Span(100);
@@ -22,11 +23,11 @@ const MAX_BACKOFFS: usize = 64;
 /// A forager is quarantined after rejecting work from this many consecutive assignments.
 const REJECTS: u32 = 8;
 
-/// A tool is quarantined on a forager after this many consecutive quick failures on different instances.
+/// A trial starts after this many consecutive quick failures on different instances.
 const FAILURES: u32 = 16;
 
-/// A failure is quick if the attempt was open no longer than this.
-const QUICK: Span = Span::from_secs(2);
+/// Maximum number of failing commands per forager. Beyond this limit, the one that failed longest ago is dropped.
+const MAX_COMMANDS: usize = 32;
 
 /// The length of the first quarantine. It doubles with each consecutive quarantine, up to the maximum.
 const QUARANTINE: Span = Span::from_secs(30);
@@ -49,6 +50,9 @@ pub struct Penalties {
     pub(crate) backoffs: BTreeMap<(GraphNo, NodeNo), Backoff>,
     /// The tools with a quick failure since their last success.
     pub(crate) tools: BTreeMap<ToolNo, ToolQuarantine>,
+    /// The same for shell commands, from feature level 4.
+    #[serde(skip)]
+    pub(crate) commands: BTreeMap<CommandDigest, ToolQuarantine>,
 }
 
 /// The backoff of a node that a forager rejected.
@@ -58,7 +62,7 @@ pub(crate) struct Backoff {
     pub(crate) until: Elapsed,
 }
 
-/// The recent quick failures of a tool on one forager.
+/// The recent quick failures of a tool, or of one shell command, on one forager.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ToolQuarantine {
     /// The number of consecutive quick failures on different instances.
@@ -67,8 +71,18 @@ pub struct ToolQuarantine {
     pub quarantined_until: Option<Elapsed>,
     /// The instance that failed last.
     pub(crate) last: InstanceId,
-    /// The number of consecutive quarantines.
+    /// The number of consecutive trials, whether or not they became quarantines.
     pub(crate) quarantines: u32,
+    /// Until when the work goes to other foragers, to find out whether it succeeds there. This and the following
+    /// fields are set from feature level 4.
+    #[serde(skip)]
+    pub(crate) trial_until: Option<Elapsed>,
+    /// The time of the last failure.
+    #[serde(skip)]
+    pub(crate) failed_at: Elapsed,
+    /// Whether the failures come from more than one graph.
+    #[serde(skip)]
+    pub(crate) spans_graphs: bool,
 }
 
 impl Penalties {
@@ -99,9 +113,41 @@ impl Penalties {
         self.tools.get(&tool)?.quarantined_until
     }
 
-    /// Whether the tool has had no quick failure since its last success.
-    pub(crate) fn has_no_failures_with(&self, tool: ToolNo) -> bool {
-        !self.tools.contains_key(&tool)
+    /// The shell commands that are quarantined.
+    #[doc(hidden)]
+    pub fn quarantined_commands(&self) -> impl Iterator<Item = &ToolQuarantine> {
+        self.commands.values().filter(|record| record.quarantined_until.is_some())
+    }
+
+    /// All tools and commands with a quick failure since their last success.
+    pub(crate) fn failing(&self) -> impl Iterator<Item = (Work, &ToolQuarantine)> {
+        let commands = self.commands.iter().map(|(command, record)| (Work::Command(*command), record));
+        self.tools().map(|(tool, record)| (Work::Tool(tool), record)).chain(commands)
+    }
+
+    /// The quick failures of some work since its last success.
+    pub(crate) fn failures(&self, work: Work) -> Option<&ToolQuarantine> {
+        match work {
+            Work::Tool(tool) => self.tools.get(&tool),
+            Work::Command(command) => self.commands.get(&command),
+        }
+    }
+
+    fn failures_mut(&mut self, work: Work) -> Option<&mut ToolQuarantine> {
+        match work {
+            Work::Tool(tool) => self.tools.get_mut(&tool),
+            Work::Command(command) => self.commands.get_mut(&command),
+        }
+    }
+
+    /// Whether the work has failed quickly within the length of the longest quarantine, and not succeeded since.
+    pub(crate) fn has_failed_lately(&self, work: Work, now: Elapsed) -> bool {
+        self.failures(work).is_some_and(|record| now.since(record.failed_at) <= QUARANTINE_MAX)
+    }
+
+    /// Whether a trial or the quarantine of a command may keep some nodes of a usable tool off the forager.
+    pub(crate) fn restricts_nodes(&self) -> bool {
+        self.tools.values().any(|it| it.trial_until.is_some()) || self.commands.values().any(|it| it.until().is_some())
     }
 
     /// Records a start, which resets the rejection count and the node's backoff.
@@ -153,29 +199,63 @@ impl Penalties {
         Some(until)
     }
 
-    /// Records the failure of an attempt that was open for `open_for`. Returns whether the consecutive quick failures
-    /// justify quarantining the tool. The caller must still check that another forager can run it.
-    pub(crate) fn note_failure(&mut self, tool: ToolNo, instance: InstanceId, open_for: Span) -> bool {
-        if open_for > QUICK {
-            return false;
-        }
-        let fresh = ToolQuarantine { failures: 0, quarantined_until: None, last: instance, quarantines: 0 };
-        let record = self.tools.entry(tool).or_insert(fresh);
+    /// Records a quick failure. Returns whether the consecutive ones justify keeping the work off the forager. The
+    /// caller must still check that another forager can run it.
+    pub(crate) fn note_failure(&mut self, work: Work, instance: InstanceId) -> bool {
+        let Some(record) = self.failures_or_new(work, instance) else { return false };
         if record.failures > 0 && record.last == instance {
             return false;
         }
         record.last = instance;
         record.failures = record.failures.saturating_add(1);
-        record.quarantined_until.is_none() && record.failures.is_multiple_of(FAILURES)
+        record.until().is_none() && record.failures.is_multiple_of(FAILURES)
     }
 
-    /// Quarantines a tool and returns the end of the quarantine.
-    pub(crate) fn quarantine_tool(&mut self, tool: ToolNo, now: Elapsed) -> Option<Elapsed> {
-        let record = self.tools.get_mut(&tool)?;
-        let until = now.plus(doubled(QUARANTINE, record.quarantines, QUARANTINE_MAX));
+    /// Records what a trial needs to know about a quick failure. Call it before [`Self::note_failure`].
+    pub(crate) fn note_origin(&mut self, work: Work, instance: InstanceId, now: Elapsed) {
+        if let Some(record) = self.failures_or_new(work, instance) {
+            record.spans_graphs |= record.last.graph != instance.graph;
+            record.failed_at = now;
+        }
+    }
+
+    /// `None` for a further command while all [`MAX_COMMANDS`] are on trial or quarantined.
+    fn failures_or_new(&mut self, work: Work, instance: InstanceId) -> Option<&mut ToolQuarantine> {
+        let fresh = ToolQuarantine {
+            failures: 0,
+            quarantined_until: None,
+            last: instance,
+            quarantines: 0,
+            trial_until: None,
+            failed_at: Elapsed(0),
+            spans_graphs: false,
+        };
+        match work {
+            Work::Tool(tool) => Some(self.tools.entry(tool).or_insert(fresh)),
+            Work::Command(command) => {
+                if self.commands.len() >= MAX_COMMANDS && !self.commands.contains_key(&command) {
+                    let unrestricted = self.commands.iter().filter(|(_, record)| record.until().is_none());
+                    let (&oldest, _) = unrestricted.min_by_key(|(_, record)| record.failed_at)?;
+                    self.commands.remove(&oldest);
+                }
+                Some(self.commands.entry(command).or_insert(fresh))
+            }
+        }
+    }
+
+    /// Starts a trial and returns its end.
+    pub(crate) fn start_trial(&mut self, work: Work, now: Elapsed) -> Option<Elapsed> {
+        let record = self.failures_mut(work)?;
+        record.trial_until = Some(now.plus(doubled(QUARANTINE, record.quarantines, QUARANTINE_MAX)));
         record.quarantines = record.quarantines.saturating_add(1);
-        record.quarantined_until = Some(until);
-        Some(until)
+        record.trial_until
+    }
+
+    /// Turns the rest of a trial into a quarantine.
+    pub(crate) fn quarantine(&mut self, work: Work) {
+        if let Some(record) = self.failures_mut(work) {
+            (record.quarantined_until, record.trial_until) = (record.until(), None);
+        }
     }
 
     /// Lifts an expired quarantine. A single further rejection then starts a longer quarantine.
@@ -185,23 +265,47 @@ impl Penalties {
         }
     }
 
-    /// Lifts a tool's expired quarantine. A single further quick failure then starts a longer quarantine.
-    pub(crate) fn release_tool(&mut self, tool: ToolNo, now: Elapsed) {
-        if let Some(record) = self.tools.get_mut(&tool)
-            && record.quarantined_until.take_if(|until| *until <= now).is_some()
-        {
-            record.failures = FAILURES - 1;
+    /// Lifts an expired trial or quarantine of some work. A single further quick failure then starts a longer one.
+    pub(crate) fn release_work(&mut self, work: Work, now: Elapsed) {
+        if let Some(record) = self.failures_mut(work).filter(|it| it.until().is_some_and(|until| until <= now)) {
+            (record.quarantined_until, record.trial_until, record.failures) = (None, None, FAILURES - 1);
         }
     }
 
-    /// Clears a tool's failures. Returns the end of its quarantine, if it had one.
-    pub(crate) fn forget_tool(&mut self, tool: ToolNo) -> Option<Elapsed> {
-        self.tools.remove(&tool)?.quarantined_until
+    /// Clears the failures of some work. Returns the end of its trial or quarantine, if it had one.
+    pub(crate) fn forget(&mut self, work: Work) -> Option<Elapsed> {
+        match work {
+            Work::Tool(tool) => self.tools.remove(&tool)?.until(),
+            Work::Command(command) => self.commands.remove(&command)?.until(),
+        }
     }
 
-    /// Whether there are at most `MAX_BACKOFFS` backoffs, and failure records only for tools that the forager offers.
+    /// Whether the backoffs and commands are within their limits, and only tools that the forager offers have failures.
     pub(crate) fn is_within_bounds(&self, has: impl Fn(ToolNo) -> bool) -> bool {
-        self.backoffs.len() <= MAX_BACKOFFS && self.tools.keys().all(|tool| has(*tool))
+        self.backoffs.len() <= MAX_BACKOFFS
+            && self.commands.len() <= MAX_COMMANDS
+            && self.tools.keys().all(|tool| has(*tool))
+    }
+}
+
+impl ToolQuarantine {
+    /// A failure is quick if the attempt was open no longer than this.
+    pub(crate) const QUICK: Span = Span::from_secs(2);
+
+    /// The instance that failed last.
+    #[doc(hidden)]
+    pub fn last_failed(&self) -> InstanceId {
+        self.last
+    }
+
+    /// The end of the trial or the quarantine.
+    pub(crate) fn until(&self) -> Option<Elapsed> {
+        self.quarantined_until.or(self.trial_until)
+    }
+
+    /// The end of the trial, if it covers this graph. Failures of a single graph say nothing about the others.
+    pub(crate) fn trial_for(&self, graph: GraphNo) -> Option<Elapsed> {
+        self.trial_until.filter(|_| self.spans_graphs || self.last.graph == graph)
     }
 }
 
@@ -221,6 +325,17 @@ mod tests {
     fn backoffs_double_up_to_the_maximum() {
         let waits: Vec<u64> = [0, 1, 6, 7, 63, 64, 1_000].map(|times| doubled(Span(100), times, Span(10_000)).0).into();
         assert_eq!(waits, [100, 200, 6_400, 10_000, 10_000, 10_000, 10_000]);
+    }
+
+    #[test]
+    fn the_oldest_failing_command_without_a_trial_is_dropped_when_a_forager_has_too_many() {
+        let (mut penalties, work) = (Penalties::default(), |number| Work::Command(CommandDigest(number)));
+        let instance = InstanceId { graph: GraphNo(1), node: NodeNo(0), index: 0 };
+        for number in 0..100 {
+            penalties.note_origin(work(number), instance, NOW.plus(Span(number)));
+            penalties.start_trial(work(0), NOW);
+        }
+        assert!(penalties.failing().map(|(work, _)| work).eq([0].into_iter().chain(69..100).map(work)));
     }
 
     #[test]

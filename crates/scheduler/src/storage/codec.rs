@@ -42,7 +42,7 @@ use v3::files::GraphFilesV3;
 use v3::flow::{GateV3, GraphFlowV3};
 use v3::instance::InstanceV3;
 use v3::{CommandV3, EntryV3, RecordV3};
-use v4::{CommandV4, EntryV4};
+use v4::{CommandV4, EntryV4, RecordV4};
 
 /// The type tag in a blob's header. Variants are appended, never renumbered.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -177,9 +177,11 @@ pub(crate) fn encode_record(record: &Record) -> Vec<u8> {
         encode(Kind::SnapshotRecord, 1, &RecordV1::freeze(record))
     } else if RecordV2::fits(record) {
         encode(Kind::SnapshotRecord, 2, &RecordV2::freeze(record))
-    } else {
-        debug_assert!(RecordV3::fits(record), "{record:?} needs format version 4");
+    } else if RecordV3::fits(record) {
         encode(Kind::SnapshotRecord, 3, &RecordV3::freeze(record))
+    } else {
+        debug_assert!(RecordV4::fits(record), "{record:?} needs format version 5");
+        encode(Kind::SnapshotRecord, 4, &RecordV4::freeze(record))
     }
 }
 
@@ -189,7 +191,8 @@ pub(crate) fn decode_record(bytes: &[u8]) -> Result<Record, CodecError> {
         1 => blob.decode().map(RecordV1::thaw),
         2 => blob.decode().map(RecordV2::thaw),
         3 => blob.decode().map(RecordV3::thaw),
-        found => Err(CodecError::UnknownVersion { found, known: 3 }),
+        4 => blob.decode().map(RecordV4::thaw),
+        found => Err(CodecError::UnknownVersion { found, known: 4 }),
     }
 }
 

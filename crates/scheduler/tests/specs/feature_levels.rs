@@ -73,10 +73,7 @@ fn an_unknown_format_version_is_refused_in_entries_snapshots_and_graphs() {
     let unknown = CodecError::UnknownVersion { found: 5, known: 4 };
     assert_eq!(Entry::decode(&[1, 5, 0]), Err(unknown.clone()));
     let loaded = State::load([Ok::<_, LoadError>(vec![2, 5, 0])]);
-    assert_eq!(
-        loaded.err(),
-        Some(LoadError::BadRecord { number: 0, error: CodecError::UnknownVersion { found: 5, known: 3 } })
-    );
+    assert_eq!(loaded.err(), Some(LoadError::BadRecord { number: 0, error: unknown.clone() }));
     let check = |command| entry(vec![command]).check_supported(FeatureLevel::LATEST);
     assert_eq!(check(Command::RaiseFeatureLevel { level: FeatureLevel(5) }), Err(unknown));
     for version in [4, 5] {

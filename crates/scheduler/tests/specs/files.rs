@@ -64,11 +64,11 @@ fn encoded(text: &str, bundle: Option<ContentDigest>) -> Arc<[u8]> {
     GraphSource::encode_graph(&graph).into()
 }
 
-fn submit(text: &str, bundle: Option<ContentDigest>) -> Command {
+pub(crate) fn submit(text: &str, bundle: Option<ContentDigest>) -> Command {
     Command::Submit(GraphSource::Inline(encoded(text, bundle)))
 }
 
-fn put_bundle(digest: ContentDigest) -> Command {
+pub(crate) fn put_bundle(digest: ContentDigest) -> Command {
     FilesCommand::PutBundle { digest, source: GraphSource::Inline(Arc::from(*b"archive")) }.into()
 }
 

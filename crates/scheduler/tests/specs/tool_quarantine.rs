@@ -1,4 +1,7 @@
-//! A tool that keeps failing quickly on a forager is quarantined there, if another forager may run it successfully.
+//! Below feature level 4, a tool that keeps failing quickly on a forager is quarantined there, if another forager may
+//! run it successfully.
+
+mod trials;
 
 use antfarm_model::{CostClass, EffectClass, ForagerNo, Span};
 use antfarm_scheduler::{AttemptId, AttemptOutcome, Command, FailureKind, GraphState, Instances, Refusal};

@@ -37,12 +37,12 @@ impl List {
         let columns = ["forager", "state", "slots", "free", "running", "heartbeat", "version", "tools", "labels"];
         let columns = &columns[..columns.len() - usize::from(foragers.iter().all(|one| one.details.labels.is_empty()))];
         let mut table = Table::new(columns);
-        for ForagerStatus { details: ForagerDetails { forager, labels }, version, .. } in &foragers {
+        for status @ ForagerStatus { details: ForagerDetails { forager, labels }, version, .. } in &foragers {
             let open = forager.open_attempts.cpu + forager.open_attempts.io + forager.open_attempts.model;
             let queued = open.saturating_sub(forager.slots.into());
             let row = [
                 forager.name.clone(),
-                state_with_quarantines(forager),
+                state_with_restrictions(status),
                 forager.slots.to_string(),
                 forager.free_slots.to_string(),
                 if queued > 0 { format!("{} + {queued} queued", forager.slots) } else { open.to_string() },
@@ -71,12 +71,20 @@ impl List {
     }
 }
 
-fn state_with_quarantines(ForagerView { state, tool_quarantines, .. }: &ForagerView) -> String {
-    match &tool_quarantines[..] {
-        [] => state.clone(),
-        [only] => format!("{state} ({} quarantined)", only.tool),
-        several => format!("{state} ({} tools quarantined)", several.len()),
-    }
+fn state_with_restrictions(status: &ForagerStatus) -> String {
+    let ForagerView { state, tool_quarantines, .. } = &status.details.forager;
+    let tools = match &tool_quarantines[..] {
+        [] => None,
+        [only] => Some(format!("{} quarantined", only.tool)),
+        several => Some(format!("{} tools quarantined", several.len())),
+    };
+    let commands = match status.command_quarantines.len() {
+        0 => None,
+        1 => Some("1 command quarantined".to_owned()),
+        several => Some(format!("{several} commands quarantined")),
+    };
+    let notes: Vec<String> = [tools, commands].into_iter().flatten().collect();
+    if notes.is_empty() { state.clone() } else { format!("{state} ({})", notes.join(", ")) }
 }
 
 /// All foragers that have registered.

@@ -79,12 +79,13 @@ fn summary(status: &ForagerStatus, revoked: Option<&RevokedForager>) -> String {
     rows.extend(
         revoked.map(|revoked| ("revoked", time_and_author(&revoked.revoked_at, revoked.revoked_by.as_deref()))),
     );
-    rows.extend(restrictions(forager).into_iter().map(|text| ("restricted", text)));
+    rows.extend(restrictions(status).into_iter().map(|text| ("restricted", text)));
     table::fields(&rows)
 }
 
 /// Describes the forager's quarantines and backoffs, and how to lift a quarantine.
-fn restrictions(forager: &ForagerView) -> Vec<String> {
+fn restrictions(status: &ForagerStatus) -> Vec<String> {
+    let forager = &status.details.forager;
     let remedy = format!("`antfarm forager undrain {}` ends it at once", forager.name);
     let quarantine = forager.quarantine.iter().map(|quarantine| {
         let last = quarantine.reason.as_ref().map(|reason| format!(" (last: {reason})")).unwrap_or_default();
@@ -97,11 +98,18 @@ fn restrictions(forager: &ForagerView) -> Vec<String> {
             seconds(quarantine.left_ms)
         )
     });
+    let commands = status.command_quarantines.iter().map(|quarantine| {
+        let (node, failures) = (quarantine.node.as_deref().unwrap_or("a removed node"), quarantine.failures);
+        format!(
+            "not the command of {node} for {} s after {failures} consecutive immediate failures; {remedy}",
+            seconds(quarantine.left_ms)
+        )
+    });
     let backoffs = forager
         .backoffs
         .iter()
         .map(|backoff| format!("not {}/{} for {} ms after rejecting it", backoff.graph, backoff.node, backoff.left_ms));
-    quarantine.chain(tools).chain(backoffs).collect()
+    quarantine.chain(tools).chain(commands).chain(backoffs).collect()
 }
 
 fn seconds(millis: u64) -> u64 {

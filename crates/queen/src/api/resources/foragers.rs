@@ -5,8 +5,8 @@ pub(crate) mod session;
 use antfarm_api::ForagerState;
 use antfarm_api::requests::{NoQuery, Page};
 use antfarm_api::views::{
-    BackoffView, ByClass, ForagerDetails, ForagerResources, ForagerStatus, ForagerStatusPage, ForagerView,
-    ForagerWorkers, HeldView, QuarantineView, RevokedForager, RevokedForagerList, ToolQuarantineView,
+    BackoffView, ByClass, CommandQuarantine, ForagerDetails, ForagerResources, ForagerStatus, ForagerStatusPage,
+    ForagerView, ForagerWorkers, HeldView, QuarantineView, RevokedForager, RevokedForagerList, ToolQuarantineView,
 };
 use antfarm_model::{Elapsed, ForagerNo, Name};
 use antfarm_protocol::WorkerReport;
@@ -140,6 +140,8 @@ fn status(
         enforcement: capacity.enforcement.as_str().to_owned(),
         reserved_for: state.reserved_for(forager.no),
     });
+    let now = liveness.map_or_else(|| state.elapsed(), |(_, now)| now.elapsed);
+    status.command_quarantines = command_quarantines(state, &forager.standing, now);
     status
 }
 
@@ -191,6 +193,16 @@ fn tool_quarantines(state: &State, penalties: &Penalties, now: Elapsed) -> Vec<T
     let quarantined = penalties.tools().filter_map(|(tool, penalties)| {
         let left_ms = penalties.quarantined_until?.since(now).0;
         Some(ToolQuarantineView { tool: state.tool_name(tool)?.to_string(), left_ms, failures: penalties.failures })
+    });
+    quarantined.collect()
+}
+
+fn command_quarantines(state: &State, penalties: &Penalties, now: Elapsed) -> Vec<CommandQuarantine> {
+    let quarantined = penalties.quarantined_commands().filter_map(|record| {
+        let last = record.last_failed();
+        let shape = state.graph(last.graph).map(antfarm_scheduler::GraphRecord::shape);
+        let node = shape.and_then(|shape| Some(format!("{}/{}", shape.graph().id, shape.node(last.node)?.id)));
+        Some(CommandQuarantine { node, left_ms: record.quarantined_until?.since(now).0, failures: record.failures })
     });
     quarantined.collect()
 }

@@ -131,7 +131,7 @@ fn explain_reports_quarantines_with_their_remaining_time() {
     expect![[r#"
         no_forager_available: no forager with the tool work can take it: one is quarantined for 20 s after too many consecutive rejections (last: no_slot); two is draining
           → the quarantine expires by itself; `antfarm forager undrain one` ends it at once
-        no_forager_available: no forager with the tool work can take it: one is quarantined for this tool for 30 s after too many immediate failures; two is draining
+        no_forager_available: no forager with the tool work can take it: one gets no such work for 30 s after too many immediate failures; two is draining
           → the quarantine expires by itself; `antfarm forager undrain one` ends it at once
     "#]].assert_eq(&(text + &cluster.explain("h", "a")));
 }

@@ -99,6 +99,7 @@ frozen! {
         backoffs: Vec<((u64, u32), NodeBackoffV1)>,
         tools: Vec<(u32, ToolQuarantineV1)>,
     }
+    except commands
 }
 
 frozen! { struct NodeBackoffV1 for NodeBackoff { rejects: u32, until: u64 } }
@@ -110,6 +111,7 @@ frozen! {
         last: InstanceIdV1,
         quarantines: u32,
     }
+    except trial_until, failed_at, spans_graphs
 }
 
 frozen! {

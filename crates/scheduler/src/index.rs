@@ -15,6 +15,7 @@ mod roots;
 mod schedules;
 mod shares;
 mod size;
+mod stretch;
 mod subqueues;
 mod throttle;
 mod timers;

@@ -40,7 +40,9 @@ impl Step<'_> {
     pub(super) fn meter_open(&mut self, shape: &Shape, instances: &Instances) {
         let now = self.elapsed();
         if let Some(shares) = &mut self.state.index.shares {
-            shares.serve(instances.graph, shape.tool(instances.node).class);
+            let (class, is_for_worker) =
+                (shape.tool(instances.node).class, shape.has_worker_with_request(instances.node));
+            self.metered_graphs.extend(shares.serve(instances.graph, class, is_for_worker, now));
         }
         self.meter(shape, instances, |limiter, usage| {
             usage.open += instances.len;

@@ -140,7 +140,10 @@ impl<'a> Planner<'a> {
                 let is_usable = one.request.fits(&host.capacity.minus(&earlier)) && !named.contains(&host.record.no);
                 (is_usable && self.could_run(host, &waiting)).then(|| (later.count(), host.record.no))
             });
-            one.forager = usable.min().map(|(_, no)| no);
+            // A forager with nothing in the way may be between two attempts of a stretch.
+            let (shares, due) = (self.state.index.shares.as_ref(), one.since.plus(Reservation::DELAY));
+            let awaits_stretch = shares.is_some_and(|it| it.has_stretch_from(waiting.class, due, self.now.elapsed));
+            one.forager = usable.filter(|(later, _)| *later > 0 || !awaits_stretch).min().map(|(_, no)| no);
             named.extend(one.forager);
         }
     }
@@ -148,7 +151,17 @@ impl<'a> Planner<'a> {
     /// The requests of the open attempts that a forager was assigned after `time`, with their own times.
     fn requests_after(&self, host: &Host<'_>, time: Elapsed) -> Vec<(Elapsed, Resources)> {
         let later = host.record.attempts().filter(|(_, attempt)| attempt.assigned_at > time);
-        later.filter_map(|(id, attempt)| Some((attempt.assigned_at, self.state.request_of(id.instance)?))).collect()
+        let timed = later.map(|(id, attempt)| (self.stretch_time(id.instance).unwrap_or(attempt.assigned_at), id));
+        timed.filter_map(|(at, id)| Some((at, self.state.request_of(id.instance)?))).collect()
+    }
+
+    /// The attempts of a stretch of the fair order count as one. It precedes each reservation that was not yet due when
+    /// it began, so that the next graph in line does not cut it short.
+    fn stretch_time(&self, id: InstanceId) -> Option<Elapsed> {
+        let shares = self.state.index.shares.as_ref()?;
+        let shape = self.state.graph(id.graph)?.shape();
+        let began = shares.stretch_began(shape.tool(id.node).class, id.graph, self.now.elapsed)?;
+        shape.has_worker_with_request(id.node).then_some(Elapsed(began.0.saturating_sub(Reservation::DELAY.0)))
     }
 
     /// Whether the forager would take the instance if it ran nothing else.

@@ -5,10 +5,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use antfarm_model::{CostClass, GraphNo};
+use antfarm_model::{CostClass, Elapsed, GraphNo};
 
 use super::open_attempts::OpenAttempts;
 use super::ready::ReadyQueues;
+use super::stretch::Stretch;
 use super::subqueues::SubqueueId;
 use crate::collections::{of_map, of_set};
 
@@ -34,14 +35,49 @@ struct Class {
     subqueues: BTreeMap<SubqueueId, BTreeSet<Rank>>,
     /// The new turns of the graphs that the current entry has served.
     served: BTreeMap<GraphNo, u64>,
+    /// The waiting graphs that keep their turn when they are served.
+    stretches: BTreeMap<GraphNo, Stretch>,
 }
 
 impl Shares {
     /// Records that a graph got an assignment. The next `refresh` moves the graph behind the other graphs with as many
-    /// open attempts.
-    pub(crate) fn serve(&mut self, graph: GraphNo, class: CostClass) {
-        self.classes[class.index()].served.insert(graph, self.next_turn);
-        self.next_turn += 1;
+    /// open attempts, unless it is in a stretch. An assignment to a worker that holds resources begins one.
+    ///
+    /// Returns the other graphs that need a `refresh`. A reservation can take over when a stretch has run out, so a new
+    /// stretch ends all such turns, which would otherwise interrupt it.
+    pub(crate) fn serve(
+        &mut self,
+        graph: GraphNo,
+        class: CostClass,
+        is_for_worker: bool,
+        now: Elapsed,
+    ) -> Vec<GraphNo> {
+        let own = &mut self.classes[class.index()];
+        let mut ended = Vec::new();
+        if is_for_worker && !own.stretches.contains_key(&graph) {
+            ended.extend(own.stretches.extract_if(.., |_, stretch| stretch.is_over(now)).map(|(other, _)| other));
+            own.served.extend(ended.iter().map(|other| (*other, self.next_turn)));
+            self.next_turn += 1;
+        }
+        if is_for_worker {
+            own.stretches.entry(graph).or_insert(Stretch::begin(now)).measure(now);
+        }
+        if own.stretches.get(&graph).is_none_or(|stretch| stretch.is_over(now)) {
+            own.stretches.remove(&graph);
+            own.served.insert(graph, self.next_turn);
+            self.next_turn += 1;
+        }
+        ended
+    }
+
+    /// Whether any graph is in a stretch that began by `time`. O(stretches).
+    pub(crate) fn has_stretch_from(&self, class: CostClass, time: Elapsed, now: Elapsed) -> bool {
+        self.classes[class.index()].stretches.values().any(|it| it.began <= time && !it.is_over(now))
+    }
+
+    /// When the graph's current stretch began, if it is in one.
+    pub(crate) fn stretch_began(&self, class: CostClass, graph: GraphNo, now: Elapsed) -> Option<Elapsed> {
+        self.classes[class.index()].stretches.get(&graph).filter(|it| !it.is_over(now)).map(|stretch| stretch.began)
     }
 
     /// Recomputes a graph's rank and subqueues. O(log n) for each subqueue of the graph.
@@ -51,6 +87,7 @@ impl Shares {
             let (served, before) = (own.served.remove(&graph), own.remove(graph));
             let subqueues: Vec<SubqueueId> = ready.subqueues_of_graph(class, graph).cloned().collect();
             if subqueues.is_empty() {
+                own.stretches.remove(&graph);
                 continue;
             }
             let turn = served.or(before.map(|rank| rank.turn)).unwrap_or(self.next_turn);
@@ -95,6 +132,7 @@ impl Shares {
     pub(super) fn bytes(&self) -> usize {
         let of_class = |class: &Class| {
             of_map(&class.graphs)
+                + of_map(&class.stretches)
                 + class
                     .subqueues
                     .values()

@@ -2,6 +2,7 @@
 
 mod capacity;
 mod reservations;
+mod stretches;
 mod usage;
 mod workloads;
 

@@ -84,6 +84,11 @@ impl Shape {
         combine(kind.resources.as_deref().or(default)?, default)
     }
 
+    /// Whether the node runs in a worker of its own graph that must stop before other work can use its resources.
+    pub(crate) fn has_worker_with_request(&self, node: NodeNo) -> bool {
+        self.kind(node).run.persistent && self.request(node).is_some()
+    }
+
     /// All settings that a node may have, also in a child that has not started.
     pub(crate) fn possible_tools(&self) -> impl Iterator<Item = &ToolUse> {
         self.tools.iter().chain(&self.shell_variants)

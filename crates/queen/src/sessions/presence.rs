@@ -26,24 +26,24 @@ pub(crate) struct Announced {
     pub(crate) workers: Option<Arc<WorkerReport>>,
 }
 
-/// The open sessions.
+/// The open sessions, and those that were closed after a recent refusal.
 #[derive(Default)]
 pub(crate) struct Presence {
     sessions: Mutex<BTreeMap<SessionId, Session>>,
-    /// When each process was last told to register later. It then closes its session with the leader but not those with
-    /// the followers, which must not make the leader seem unreachable.
-    refused: Mutex<BTreeMap<Process, Duration>>,
 }
 
 #[derive(Default)]
 struct Session {
-    /// The forager process, known after its hello.
+    /// The forager process, from its hello until the session closes.
     process: Option<Process>,
     /// The monotonic time of the latest hello or heartbeat.
     seen_at: Duration,
     /// Whether another queen relays the session, because the forager does not reach this one.
     is_relayed: bool,
     announced: Announced,
+    /// The process whose registration was refused, and when. It then closes its session with the leader but not those
+    /// with the followers, which must not make the leader seem unreachable.
+    refused: Option<(Process, Duration)>,
 }
 
 impl Presence {
@@ -66,12 +66,17 @@ impl Presence {
     }
 
     pub(super) fn record_refusal(&self, id: SessionId, now: Duration) {
-        let process = self.all().get(&id).filter(|it| !it.is_relayed).and_then(|it| it.process.clone());
-        self.refused.lock().unwrap_or_else(PoisonError::into_inner).extend(process.map(|process| (process, now)));
+        if let Some(session) = self.all().get_mut(&id).filter(|it| !it.is_relayed) {
+            session.refused = session.process.clone().map(|process| (process, now));
+        }
     }
 
+    /// Forgets a closed session, except for its refusal.
     pub(super) fn remove(&self, id: SessionId) {
-        self.all().remove(&id);
+        let mut all = self.all();
+        if let Some(Session { refused: refused @ Some(_), .. }) = all.remove(&id) {
+            all.insert(id, Session { refused, ..Session::default() });
+        }
     }
 
     pub(crate) fn seen_since(&self, since: Duration) -> BTreeSet<Process> {
@@ -81,11 +86,12 @@ impl Presence {
     /// The numbers of direct and of relayed sessions with a hello or a heartbeat since then. A process that waits to
     /// register again counts as a direct one.
     pub(crate) fn count(&self, since: Duration) -> [u32; 2] {
-        let mut refused = self.refused.lock().unwrap_or_else(PoisonError::into_inner);
-        refused.retain(|_, at| *at + REFUSED_FOR >= since);
+        let mut all = self.all();
+        all.retain(|_, it| it.refused.take_if(|(_, at)| *at + REFUSED_FOR < since).is_none() || it.process.is_some());
+        let refused: BTreeSet<&Process> = all.values().filter_map(|it| Some(&it.refused.as_ref()?.0)).collect();
         let mut counts = [u32::try_from(refused.len()).unwrap_or(0), 0];
-        let is_uncounted = |it: &Session| it.process.as_ref().is_some_and(|process| !refused.contains_key(process));
-        for session in self.all().values().filter(|it| it.seen_at >= since && is_uncounted(it)) {
+        let is_uncounted = |it: &Session| it.process.as_ref().is_some_and(|process| !refused.contains(process));
+        for session in all.values().filter(|it| it.seen_at >= since && is_uncounted(it)) {
             counts[usize::from(session.is_relayed)] += 1;
         }
         counts
@@ -127,6 +133,8 @@ mod tests {
         presence.record_refusal(id, Duration::ZERO);
         assert_eq!(presence.count(Duration::ZERO), [1, 0]);
         presence.remove(id);
+        assert!(presence.names().is_empty());
         assert_eq!([REFUSED_FOR, 2 * REFUSED_FOR].map(|since| presence.count(since)), [[1, 0], [0, 0]]);
+        assert!(presence.all().is_empty());
     }
 }

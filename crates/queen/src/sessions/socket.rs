@@ -259,7 +259,7 @@ async fn send(
                     transfer = Some((latest, 0));
                 }
                 let mut messages = batches.iter().flat_map(|batch| &batch.messages);
-                if messages.any(|message| matches!(message, QueenMessage::Refused(refused) if refused.retry)) {
+                if messages.any(|message| matches!(message, QueenMessage::Refused(_))) {
                     shared.sessions.presence.record_refusal(id, shared.env.monotonic());
                 }
                 write_batches(shared, &mut sink, &mut batches, codec).await?;

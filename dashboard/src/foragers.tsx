@@ -182,6 +182,7 @@ function State({ forager }: { forager: Details }): JSX.Element {
   return (
     <>
       <Badge state={state} as={state === "ready" ? "good" : undefined} />
+      {forager.disk_full && <small>its disk is full</small>}
       {quarantine && (
         <small>
           for {duration(quarantine.left_ms)}

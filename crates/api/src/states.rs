@@ -242,6 +242,7 @@ string_enum! {
         TwoVoters = "two_voters",
         DnsFailing = "dns_failing",
         ForagerQuarantined = "forager_quarantined",
+        ForagerDiskFull = "forager_disk_full",
         TooManyKeys = "too_many_keys",
     }
 }

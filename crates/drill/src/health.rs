@@ -25,6 +25,7 @@ const REMINDERS: &[AlarmName] = &[
     AlarmName::QueenRepaired,
     AlarmName::TwoVoters,
     AlarmName::ForagerQuarantined,
+    AlarmName::ForagerDiskFull,
     AlarmName::TooManyKeys,
 ];
 

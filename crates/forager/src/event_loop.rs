@@ -17,7 +17,8 @@ use std::time::Duration;
 
 use antfarm_env::Env;
 use antfarm_protocol::{
-    AttemptRef, Extension, ForagerStore, Grace, LogRead, Outcome, QueenMessage, StoreStatus, Welcome, WorkerReport,
+    AttemptRef, DiskReport, Extension, ForagerStore, Grace, LogRead, Outcome, QueenMessage, StoreStatus, Welcome,
+    WorkerReport,
 };
 use antfarm_storage::{DataFolderLock, QueueLength, StorageError};
 use tokio::sync::{Notify, mpsc, watch};
@@ -53,8 +54,18 @@ pub(crate) struct EventLoop {
     batch: ReportBatch,
     /// The report about workers. It is marked as changed until it is sent to the leader.
     workers: watch::Receiver<Option<WorkerReport>>,
+    disk: DiskReporting,
     shutdown: Shutdown,
     status: watch::Sender<Status>,
+}
+
+/// Whether the leader knows the state of the disk.
+#[derive(Default, PartialEq)]
+enum DiskReporting {
+    #[default]
+    NeverFull,
+    Due,
+    Sent,
 }
 
 /// The input channels of the event loop.
@@ -92,6 +103,7 @@ impl EventLoop {
             exchange: FileExchange::default(),
             batch: ReportBatch::default(),
             workers,
+            disk: DiskReporting::default(),
             shutdown: Shutdown::default(),
             status,
         }
@@ -179,6 +191,7 @@ impl EventLoop {
         exchange.send_reports(attempts.files(), attempts.table(), cluster.sessions(), env.monotonic());
         self.send_messages();
         self.report_workers();
+        self.report_disk(has_disk_changed);
         Ok(())
     }
 
@@ -197,6 +210,14 @@ impl EventLoop {
             if report.is_some_and(|report| !self.cluster.sessions().try_send_to_leader(Extension::Workers(report))) {
                 self.workers.mark_changed();
             }
+        }
+    }
+
+    fn report_disk(&mut self, has_changed: bool) {
+        if has_changed || self.disk == DiskReporting::Due {
+            let report = Extension::Disk(DiskReport { full: self.attempts.is_disk_full() });
+            let is_sent = self.cluster.sessions().try_send_to_leader(report);
+            self.disk = if is_sent { DiskReporting::Sent } else { DiskReporting::Due };
         }
     }
 
@@ -285,6 +306,9 @@ impl EventLoop {
             cluster.send_heartbeat(session, attempts.table());
             exchange.registered();
             self.workers.mark_changed();
+            if self.disk == DiskReporting::Sent {
+                self.disk = DiskReporting::Due;
+            }
         }
         Ok(())
     }

@@ -19,8 +19,11 @@ impl ProtocolLevel {
     /// The level of Antfarm 0.2.0.
     pub const V3: Self = Self(3);
 
+    /// The level of Antfarm 0.3.0.
+    pub const V4: Self = Self(4);
+
     /// The highest level that this build supports.
-    pub const LATEST: Self = Self::V3;
+    pub const LATEST: Self = Self::V4;
 
     /// The level to use with a peer that sent this header value. A peer that sent no valid level has level 1.
     #[must_use]

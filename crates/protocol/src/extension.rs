@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::attempt::AttemptRef;
 use crate::bounds::{LARGEST_ARGS_BYTES, LARGEST_LOG_BYTES, LARGEST_TEXT_BYTES, MAX_ATTEMPTS, MAX_NAMES};
+use crate::disk::DiskReport;
 use crate::files::{
     BundleChunk, BundleRead, ClusterStore, FilesResult, ForagerStore, InputsPage, InputsRead, TaskFiles, Transfers,
 };
@@ -108,6 +109,10 @@ pub enum Extension {
     /// A leader marks attempts that must not be accepted ahead of a free slot.
     #[serde(rename = "task.needs_slot")]
     NeedsSlot(NeedsSlot),
+    /// A forager reports whether its disk is full.
+    #[serde(rename = "forager.disk")]
+    #[doc(hidden)]
+    Disk(DiskReport),
 }
 
 /// Attempts that a forager may accept only once they have a slot. The leader sends it before each of their assignments.
@@ -298,6 +303,7 @@ impl Extension {
             | Self::Usage(_)
             | Self::Workers(_)
             | Self::NeedsSlot(_) => ProtocolLevel::V3,
+            Self::Disk(_) => ProtocolLevel::V4,
         }
     }
 
@@ -356,6 +362,7 @@ impl Extension {
             "task.needs_slot" => {
                 Self::NeedsSlot(parse_if(frame, |sent: &NeedsSlot| sent.attempts.len() <= NeedsSlot::MAX_ATTEMPTS)?)
             }
+            "forager.disk" => Self::Disk(serde_json::from_slice(frame).ok()?),
             _ => return None,
         };
         (extension.since() <= level).then_some(extension)

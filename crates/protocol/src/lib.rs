@@ -8,6 +8,7 @@ mod bounds;
 mod codec;
 mod compat;
 mod direction;
+mod disk;
 mod error;
 mod extension;
 mod files;
@@ -35,6 +36,7 @@ pub use bounds::{
 pub use codec::{Codec, Message};
 #[expect(deprecated, reason = "a released name")]
 pub use compat::negotiate_level;
+pub use disk::DiskReport;
 pub use error::{Bounded, DecodeError, EncodeError};
 pub use extension::{
     ArgsPart, AttemptKey, AttemptKeys, ClusterLimits, Extension, ForagerLabels, Goodbye, Grace, LogChunk, LogRead,

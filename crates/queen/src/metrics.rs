@@ -302,6 +302,8 @@ impl Metrics {
         shared.replica.read(|state| schedules::add(&mut page, state, WallTime(shared.env.wall_ms())));
         shared.replica.read(|state| drills::add(&mut page, state, WallTime(shared.env.wall_ms())));
         shared.replica.read(|state| resources::add(&mut page, state));
+        let full_disks = if leads { shared.sessions.presence.full_disks().len() } else { 0 };
+        page.gauge("antfarm_foragers_disk_full", "Foragers that take no work for lack of disk space.", full_disks);
         workers::add(&mut page, &shared.sessions.presence.announcements(|_| leads));
         page.encode(epoch)
     }

@@ -98,6 +98,8 @@ fn a_full_volume_fails_only_the_attempt_that_filled_it() {
     cluster.scratch().write("go", "");
     cluster.wait_for_success("other", GRAPH_TIMEOUT);
     wait_for_output(&cluster, &["node", "explain", "later/only"], &["is draining"]);
+    wait_for_output(&cluster, &["forager", "list"], &["(disk full)"]);
+    assert!(cluster.leader().metric("antfarm_foragers_disk_full").is_ok_and(|count| count > 0.0));
     shell("rm -r outsider");
     cluster.wait_for_success("later", GRAPH_TIMEOUT);
 }

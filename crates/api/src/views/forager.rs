@@ -110,6 +110,9 @@ pub struct ForagerStatus {
     /// The `run` commands and Python tasks that are quarantined on this forager, from feature level 4.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub command_quarantines: Vec<CommandQuarantine>,
+    /// Whether the forager takes no work because its disk is full; omitted if not. Only the leader reports this.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub disk_full: bool,
 }
 
 /// A `run` command or Python task that is temporarily not assigned to a forager.
@@ -143,7 +146,7 @@ pub struct ForagerWorkers {
 impl ForagerStatus {
     /// Adds a version to a forager's details.
     pub fn new(details: ForagerDetails, version: Option<String>) -> Self {
-        Self { details, version, resources: None, workers: None, command_quarantines: Vec::new() }
+        Self { details, version, resources: None, workers: None, command_quarantines: Vec::new(), disk_full: false }
     }
 }
 

@@ -79,6 +79,7 @@ pub(super) fn evaluate(observed: &Observations) -> Vec<Alarm> {
         work_unassigned,
         decision_needed,
         forager_quarantined,
+        forager_disk_full,
         too_many_keys,
         leader_replaced,
         foragers_missing,
@@ -165,6 +166,13 @@ fn forager_quarantined(observed: &Observations) -> Option<Alarm> {
     let others = if *count > 1 { format!(" ({count} foragers have a quarantine)") } else { String::new() };
     let message = format!("forager {first}{others}; remove the cause, then run `antfarm forager undrain`");
     Some(warning(AlarmName::ForagerQuarantined, None, message))
+}
+
+fn forager_disk_full(observed: &Observations) -> Option<Alarm> {
+    let (first, count) = (observed.work.full_disks.first()?, observed.work.full_disks.len());
+    let others = if count > 1 { format!(" ({count} foragers have a full disk)") } else { String::new() };
+    let message = format!("forager {first} takes no work, because its disk is full{others}; free some space there");
+    Some(warning(AlarmName::ForagerDiskFull, None, message))
 }
 
 fn too_many_keys(observed: &Observations) -> Option<Alarm> {

@@ -1,9 +1,9 @@
 //! Scans the state for what holds up work, such as unassigned instances, pending decisions and quarantines.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use antfarm_model::{CostClass, LogIndex};
+use antfarm_model::{CostClass, LogIndex, Name};
 use antfarm_scheduler::{Explanation, ForagerState, InstanceId, Obstacle, Pending, Reason, State, explain};
 
 use super::backup::Overdue;
@@ -24,6 +24,8 @@ pub(super) struct WorkScan {
     pub(super) undecided: Option<(u64, String)>,
     /// How many foragers have a quarantine, and a description of the first.
     pub(super) quarantined: Option<(usize, String)>,
+    /// The foragers that report a full disk.
+    pub(super) full_disks: BTreeSet<Name>,
     /// The remembered idempotency keys that callers chose.
     pub(super) keys: usize,
     pub(super) backup: Option<Overdue>,
@@ -57,9 +59,10 @@ fn scan(shared: &Shared, is_assigning: bool) -> WorkScan {
     let Some((liveness, now)) = shared.published_liveness() else { return WorkScan::default() };
     let (policy, is_blocked) = (shared.settings.current().policy, shared.capacity.blocking_shortage().is_some());
     let before = shared.alarms.alarm_state().work.unassigned.clone();
+    let full_disks = shared.sessions.presence.full_disks();
     shared.replica.read(|state| {
         let (quarantined, keys) = (quarantined(state), state.request_counts().keyed);
-        let mut work = WorkScan { undecided: undecided(state), quarantined, keys, ..WorkScan::default() };
+        let mut work = WorkScan { undecided: undecided(state), quarantined, full_disks, keys, ..WorkScan::default() };
         let mut foragers = state.foragers();
         if is_blocked || !foragers.any(|one| one.state() == ForagerState::Ready && one.open_count() < one.slots) {
             return work;

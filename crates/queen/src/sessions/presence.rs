@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use antfarm_model::Name;
-use antfarm_protocol::{ForagerMessage, WorkerReport};
+use antfarm_protocol::{DiskReport, ForagerMessage, WorkerReport};
 
 use super::SessionId;
 
@@ -24,6 +24,8 @@ pub(crate) struct Announced {
     pub(crate) version: Option<String>,
     /// Only a leader's is current.
     pub(crate) workers: Option<Arc<WorkerReport>>,
+    /// Only a leader's is current.
+    pub(crate) disk: DiskReport,
 }
 
 /// The open sessions, and those that were closed after a recent refusal.
@@ -48,8 +50,10 @@ struct Session {
 
 impl Presence {
     pub(super) fn open(&self, id: SessionId, version: Option<String>, is_relayed: bool) {
-        self.all()
-            .insert(id, Session { announced: Announced { version, workers: None }, is_relayed, ..Session::default() });
+        self.all().insert(
+            id,
+            Session { announced: Announced { version, ..Announced::default() }, is_relayed, ..Session::default() },
+        );
     }
 
     pub(super) fn observe(&self, id: SessionId, message: &ForagerMessage, now: Duration) {
@@ -63,6 +67,15 @@ impl Presence {
 
     pub(super) fn set_workers(&self, id: SessionId, report: WorkerReport) {
         self.all().entry(id).and_modify(|session| session.announced.workers = Some(Arc::new(report)));
+    }
+
+    pub(super) fn set_disk(&self, id: SessionId, report: DiskReport) {
+        self.all().entry(id).and_modify(|session| session.announced.disk = report);
+    }
+
+    /// The connected foragers that report a full disk.
+    pub(crate) fn full_disks(&self) -> BTreeSet<Name> {
+        self.all().values().filter(|it| it.announced.disk.full).filter_map(|it| Some(it.process.clone()?.0)).collect()
     }
 
     pub(super) fn record_refusal(&self, id: SessionId, now: Duration) {

@@ -178,6 +178,10 @@ async fn receive(
                         sessions.presence.set_workers(id, report);
                         continue;
                     }
+                    Some(Extension::Disk(report)) => {
+                        sessions.presence.set_disk(id, report);
+                        continue;
+                    }
                     Some(Extension::MaskedResult(result)) => SessionEvent::MaskedResult(id, result, reserve().await),
                     Some(Extension::HistoryChunk(chunk)) => SessionEvent::HistoryChunk(id, chunk, reserve().await),
                     Some(Extension::LongestLease(lease)) => SessionEvent::LongestLease(id, lease),

@@ -7,7 +7,7 @@ use antfarm_api::views::Alarm;
 use antfarm_client::Ask;
 use antfarm_model::document::ManifestDocument;
 use antfarm_model::{CostClass, EffectClass, Enforcement, Manifest, Name, ProtocolLevel};
-use antfarm_protocol::{Extension, ForagerResources, Hello, Outcome, TaskResult};
+use antfarm_protocol::{DiskReport, Extension, ForagerResources, Hello, Outcome, TaskResult};
 use antfarm_storage::LogEngine;
 use serde_json::json;
 use tokio::time::{Instant, sleep};
@@ -197,4 +197,18 @@ async fn an_unfit_queen_leads_while_the_others_are_worse_and_explain_names_its_f
     wait_until_raised(&cluster, leader, AlarmName::QueenUnfit, Some(leader)).await;
     let text = cluster.client().explain("g", "a").await.expect("the node exists").explanation;
     assert!(text.contains(&format!("the leader, queen {leader}, is not reached by most foragers")), "{text}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_foragers_full_disk_shows_in_its_status_and_raises_an_alarm_until_it_has_room() {
+    let cluster = Cluster::of(1, &LONG_LEASE).await;
+    let mut forager = Forager::connect_at_level(&cluster, 1, ProtocolLevel::V4).await;
+    forager.send(hello("f")).await;
+    let is_shown = async || cluster.client().forager_status("f").await.expect("it has registered").disk_full;
+    forager.send_extension(&Extension::Disk(DiskReport { full: true })).await;
+    let alarm = wait_until_raised(&cluster, 1, AlarmName::ForagerDiskFull, None).await;
+    assert!(alarm.message.starts_with("forager f ") && is_shown().await, "{alarm:?}");
+    forager.send_extension(&Extension::Disk(DiskReport { full: false })).await;
+    wait_until_cleared(&cluster, 1).await;
+    assert!(!is_shown().await);
 }

@@ -498,6 +498,12 @@ class ForagerDetails(Forager):
     labels: NotRequired[dict[str, str]]
 
 
+class CommandQuarantine(TypedDict):
+    failures: int
+    left_ms: int
+    node: NotRequired[str | None]
+
+
 class Amounts(TypedDict):
     gpus: int
     memory_bytes: int
@@ -521,6 +527,8 @@ class ForagerWorkers(TypedDict):
 
 
 class ForagerStatus(ForagerDetails):
+    command_quarantines: NotRequired[list[CommandQuarantine]]
+    disk_full: NotRequired[bool]
     resources: NotRequired[ForagerResources | None]
     version: NotRequired[str | None]
     workers: NotRequired[ForagerWorkers | None]
@@ -737,6 +745,7 @@ AlarmName = Literal[
     "two_voters",
     "dns_failing",
     "forager_quarantined",
+    "forager_disk_full",
     "too_many_keys",
 ]
 

@@ -83,7 +83,8 @@ fn state_with_restrictions(status: &ForagerStatus) -> String {
         1 => Some("1 command quarantined".to_owned()),
         several => Some(format!("{several} commands quarantined")),
     };
-    let notes: Vec<String> = [tools, commands].into_iter().flatten().collect();
+    let disk = status.disk_full.then(|| "disk full".to_owned());
+    let notes: Vec<String> = [disk, tools, commands].into_iter().flatten().collect();
     if notes.is_empty() { state.clone() } else { format!("{state} ({})", notes.join(", ")) }
 }
 

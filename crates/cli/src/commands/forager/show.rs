@@ -83,7 +83,7 @@ fn summary(status: &ForagerStatus, revoked: Option<&RevokedForager>) -> String {
     table::fields(&rows)
 }
 
-/// Describes the forager's quarantines and backoffs, and how to lift a quarantine.
+/// Describes what keeps work off the forager, and how to lift a quarantine.
 fn restrictions(status: &ForagerStatus) -> Vec<String> {
     let forager = &status.details.forager;
     let remedy = format!("`antfarm forager undrain {}` ends it at once", forager.name);
@@ -109,7 +109,8 @@ fn restrictions(status: &ForagerStatus) -> Vec<String> {
         .backoffs
         .iter()
         .map(|backoff| format!("not {}/{} for {} ms after rejecting it", backoff.graph, backoff.node, backoff.left_ms));
-    quarantine.chain(tools).chain(commands).chain(backoffs).collect()
+    let disk = status.disk_full.then(|| "no work until its disk has room again".to_owned());
+    quarantine.chain(disk).chain(tools).chain(commands).chain(backoffs).collect()
 }
 
 fn seconds(millis: u64) -> u64 {

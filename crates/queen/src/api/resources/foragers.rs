@@ -130,6 +130,7 @@ fn status(
         ForagerDetails { forager: view(state, forager, liveness), labels: label_map(state.forager_labels(forager.no)) };
     let announced = announcements.get(&(forager.name.clone(), forager.process)).cloned().unwrap_or_default();
     let mut status = ForagerStatus::new(details, announced.version);
+    status.disk_full = liveness.is_some() && announced.disk.full;
     status.workers = liveness.and(announced.workers).map(|report| {
         let WorkerReport { starting, busy, idle, started, crashed, .. } = *report;
         ForagerWorkers { starting, busy, idle, started, crashed }

@@ -143,7 +143,7 @@ impl Capacity {
         (used > limit).then_some((Room { limit, used, attempt_bytes: 0, attempts: 0 }, used - graph_bytes))
     }
 
-    /// The large graphs with their sizes, the largest last, if the state is nearly full.
+    /// The graphs that are not small, with their sizes, the largest last, if the state is nearly full.
     pub(crate) fn large_graphs(&self) -> Vec<(u64, Name)> {
         self.accounting().measured.large.clone()
     }

@@ -1,9 +1,9 @@
 //! Scans the state for what holds up work, such as unassigned instances, pending decisions and quarantines.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use antfarm_model::{CostClass, LogIndex};
+use antfarm_model::{CostClass, LogIndex, Name};
 use antfarm_scheduler::{Explanation, ForagerState, Growth, InstanceId, Obstacle, Pending, Reason, State, explain};
 
 use super::backup::Overdue;
@@ -24,6 +24,8 @@ pub(super) struct WorkScan {
     pub(super) undecided: Option<(u64, String)>,
     /// How many foragers have a quarantine, and a description of the first.
     pub(super) quarantined: Option<(usize, String)>,
+    /// The foragers that report a full disk.
+    pub(super) full_disks: BTreeSet<Name>,
     /// The remembered idempotency keys that callers chose.
     pub(super) keys: usize,
     pub(super) backup: Option<Overdue>,
@@ -57,9 +59,10 @@ fn scan(shared: &Shared, is_assigning: bool) -> WorkScan {
     let Some((liveness, now)) = shared.published_liveness() else { return WorkScan::default() };
     let policy = shared.settings.current().policy;
     let before = shared.alarms.alarm_state().work.unassigned.clone();
+    let full_disks = shared.sessions.presence.full_disks();
     shared.replica.read(|state| {
         let (quarantined, keys) = (quarantined(state), state.request_counts().keyed);
-        let mut work = WorkScan { undecided: undecided(state), quarantined, keys, ..WorkScan::default() };
+        let mut work = WorkScan { undecided: undecided(state), quarantined, full_disks, keys, ..WorkScan::default() };
         let mut foragers = state.foragers();
         if !foragers.any(|one| one.state() == ForagerState::Ready && one.open_count() < one.slots) {
             return work;
@@ -85,8 +88,9 @@ fn quarantined(state: &State) -> Option<(usize, String)> {
         if penalties.quarantined_until.is_some() {
             return Some(format!("{name} gets no work, because it keeps rejecting it"));
         }
-        let tool = state.tool_name(penalties.quarantined_tools().next()?)?;
-        Some(format!("{name} gets no work for {tool}, which keeps failing there"))
+        let tool = penalties.quarantined_tools().find_map(|tool| Some(state.tool_name(tool)?.as_str()));
+        let work = tool.or(penalties.quarantined_commands().next().map(|_| "one command"))?;
+        Some(format!("{name} gets no work for {work}, which keeps failing there"))
     });
     all.next().map(|first| (1 + all.count(), first))
 }

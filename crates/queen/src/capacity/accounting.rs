@@ -34,7 +34,7 @@ pub(super) struct Measurement {
     pub(super) index: LogIndex,
     pub(super) state_bytes: u64,
     pub(super) graph_bytes: u64,
-    /// The large graphs with their sizes, the largest last. Empty unless the state is nearly full.
+    /// The graphs that are not small, with their sizes, the largest last. Empty unless the state is nearly full.
     pub(super) large: Vec<(u64, Name)>,
     /// `Accounting::admitted_bytes` and the lowest limit at the start of the measurement.
     pub(super) inputs: (u64, Option<u64>),
@@ -58,7 +58,7 @@ impl Measurement {
         if let Some(limit) = limit.filter(|limit| state_bytes > limit - limit / 4) {
             let all = state.graphs().map(|graph| (graph.bytes() as u64, &graph.shape().graph().id));
             large.extend(
-                all.filter(|(bytes, _)| *bytes > Room::large_bytes(limit)).map(|(bytes, id)| (bytes, id.clone())),
+                all.filter(|(bytes, _)| *bytes > Room::small_bytes(limit)).map(|(bytes, id)| (bytes, id.clone())),
             );
             large.sort_unstable();
         }
@@ -96,7 +96,7 @@ impl Accounting {
 
     /// Why `demand` cannot be added to a graph of `size` bytes.
     pub(super) fn refusal(&self, demand: Demand, size: u64, applied_bytes: u64) -> Option<Shortage> {
-        let (bytes, large) = (demand.state_bytes, self.measured.large.iter().map(|(bytes, _)| bytes).sum());
+        let (bytes, large) = (demand.state_bytes, self.measured.large.iter().map(|(bytes, _)| *bytes));
         if self.room().is_some_and(|room| !room.admits(bytes, size + bytes, large)) {
             return self.memory_shortage(bytes);
         }

@@ -179,6 +179,10 @@ async fn receive(
                         sessions.presence.set_workers(id, report);
                         continue;
                     }
+                    Some(Extension::Disk(report)) => {
+                        sessions.presence.set_disk(id, report);
+                        continue;
+                    }
                     Some(Extension::MaskedResult(result)) => SessionEvent::MaskedResult(id, result, reserve().await),
                     Some(Extension::HistoryChunk(chunk)) => SessionEvent::HistoryChunk(id, chunk, reserve().await),
                     Some(Extension::LongestLease(lease)) => SessionEvent::LongestLease(id, lease),
@@ -260,7 +264,7 @@ async fn send(
                     transfer = Some((latest, 0));
                 }
                 let mut messages = batches.iter().flat_map(|batch| &batch.messages);
-                if messages.any(|message| matches!(message, QueenMessage::Refused(refused) if refused.retry)) {
+                if messages.any(|message| matches!(message, QueenMessage::Refused(_))) {
                     shared.sessions.presence.record_refusal(id, shared.env.monotonic());
                 }
                 write_batches(shared, &mut sink, &mut batches, codec).await?;

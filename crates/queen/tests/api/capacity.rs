@@ -206,8 +206,7 @@ async fn a_state_far_above_the_limit_does_not_grow_and_can_be_emptied() {
     assert_eq!(assignments(&mut forager).await, []);
     submit(&cluster, "new", nodes(1)).await.expect_err("there is no room");
     for (bytes, status) in [(1_000, 507), (10, 200)] {
-        let (request, body) =
-            (Request::post("/v1/graphs/asks/nodes/a/approve"), json!({"value": "x".repeat(bytes)}));
+        let (request, body) = (Request::post("/v1/graphs/asks/nodes/a/approve"), json!({"value": "x".repeat(bytes)}));
         assert_eq!(send(&cluster, 1, request, body.to_string()).await.status(), status);
     }
     cluster.client().cancel("filler").await.expect("cancel works");

@@ -51,14 +51,14 @@ impl Room {
         self.committed() > self.limit
     }
 
-    /// The size above which a graph counts as a cause of a shortage.
-    pub const fn large_bytes(limit: u64) -> u64 {
+    /// The size above which a graph is never admitted beyond the limit.
+    const fn large_bytes(limit: u64) -> u64 {
         limit / 16
     }
 
     /// The size up to which a graph may use the reserve.
-    const fn small_bytes(&self) -> u64 {
-        self.limit / 128
+    pub fn small_bytes(limit: u64) -> u64 {
+        (limit / 512).max(8 << 10).min(limit / 128)
     }
 
     /// `count` 32nds of the limit.
@@ -71,15 +71,15 @@ impl Room {
         self.committed() + bytes <= self.limit + self.limit / 4
     }
 
-    /// Whether there is room for `bytes` more in a graph that then has `size` bytes. The limit gives way only if large
-    /// graphs, which take `large` bytes in all, have filled the state.
-    pub fn admits(&self, bytes: u64, size: u64, large: u64) -> bool {
-        let beyond = match size {
-            _ if size <= self.small_bytes() => self.parts(6),
-            _ if size <= Self::large_bytes(self.limit) => self.parts(3),
+    /// Whether there is room for `bytes` more in a graph that then has `size` bytes. The limit gives way only to graphs
+    /// that are smaller than those which have filled the state. `others` has the sizes of those that are not small.
+    pub fn admits(&self, bytes: u64, size: u64, others: impl Iterator<Item = u64>) -> bool {
+        let beyond = match Self::large_bytes(self.limit) {
+            _ if size <= Self::small_bytes(self.limit) => self.parts(6).min(others.sum()),
+            large if size <= large => self.parts(3).min(others.filter(|other| *other > large).sum()),
             _ => 0,
         };
-        self.used + bytes <= self.limit + beyond.min(large) && self.leaves(bytes + self.parts(2))
+        self.used + bytes <= self.limit + beyond && self.leaves(bytes + self.parts(2))
     }
 
     /// Whether a graph must wait for room. O(1) unless room is short.
@@ -92,7 +92,7 @@ impl Room {
         let bytes = size.bytes + if growth == Growth::Attempt { size.attempts * self.attempt_bytes } else { 0 };
         let share = (bytes / 4).max(self.parts(5));
         match growth {
-            _ if bytes <= self.small_bytes() => 0,
+            _ if bytes <= Self::small_bytes(self.limit) => 0,
             _ if size.is_ending => self.parts(3),
             Growth::Attempt => share,
             // Deadlines and failures must still take effect when attempts have reserved all that they may.

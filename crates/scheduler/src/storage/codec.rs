@@ -180,6 +180,7 @@ pub(crate) fn encode_record(record: &Record) -> Vec<u8> {
     } else if RecordV3::fits(record) {
         encode(Kind::SnapshotRecord, 3, &RecordV3::freeze(record))
     } else {
+        debug_assert!(RecordV4::fits(record), "{record:?} needs format version 5");
         encode(Kind::SnapshotRecord, 4, &RecordV4::freeze(record))
     }
 }

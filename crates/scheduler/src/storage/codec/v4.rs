@@ -1,5 +1,7 @@
 //! Format version 4: the commands and snapshot records that feature level 4 adds. It may change until it is released.
 
+mod forager;
+
 use super::frozen::{Frozen, frozen, stored_enum};
 use super::v1::values::InstanceIdV1;
 use super::v3::CommandV3;
@@ -36,6 +38,7 @@ impl Frozen<Command> for CommandV4 {
         }
     }
 }
+
 frozen! {
     enum FlowCommandV4 for FlowCommand {
         Defer { graphs: Vec<u64> },
@@ -48,20 +51,28 @@ frozen! {
 // The records that no older version can express.
 stored_enum! {
     RecordV4 {
+        Forager(Box<forager::ForagerV4>),
         Repeat { node: Option<u32>, count: u32 },
     }
 }
 
 impl Frozen<Record> for RecordV4 {
+    fn fits(record: &Record) -> bool {
+        matches!(record, Record::Forager(forager) if forager::ForagerV4::fits(&**forager))
+            || matches!(record, Record::Workflow(WorkflowRecord::Repeat { .. }))
+    }
+
     fn freeze(record: &Record) -> Self {
-        let Record::Workflow(WorkflowRecord::Repeat { node, count }) = record else {
-            unreachable!("{record:?} is not a record of format version 4")
-        };
-        Self::Repeat { node: Frozen::freeze(node), count: *count }
+        if let Record::Workflow(WorkflowRecord::Repeat { node, count }) = record {
+            return Self::Repeat { node: Frozen::freeze(node), count: *count };
+        }
+        let Record::Forager(forager) = record else { unreachable!("{record:?} is not a record of format version 4") };
+        Self::Forager(Frozen::freeze(forager))
     }
 
     fn thaw(self) -> Record {
         match self {
+            Self::Forager(forager) => Record::Forager(forager.thaw()),
             Self::Repeat { node, count } => Record::Workflow(WorkflowRecord::Repeat { node: node.thaw(), count }),
         }
     }

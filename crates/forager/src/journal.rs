@@ -89,7 +89,8 @@ impl Journal {
         self.report_bytes += report.size();
         self.reports.push(report);
         self.batch_reports += 1;
-        if self.batch_reports >= MAX_REPORTS { self.write() } else { Ok(()) }
+        let is_full = self.batch_reports >= MAX_REPORTS || self.report_bytes > BUFFER_BYTES;
+        if is_full { self.write() } else { Ok(()) }
     }
 
     /// Buffers an attempt's final report that must also survive a power cut, so the next commit syncs.

@@ -204,3 +204,15 @@ fn version_0_1_1_can_read_the_journal_again_once_compaction_has_dropped_the_reco
     journal.compact(std::iter::once(started(2, 0))).expect("a memory disk accepts writes");
     assert!(journal.is_released() && open(&disk).0.is_released());
 }
+
+#[test]
+fn the_results_of_one_iteration_may_exceed_the_size_of_a_record() {
+    let disk = disk();
+    let (mut journal, _) = open(&disk);
+    for fence in 0..400 {
+        let result = JsonText::new(format!("\"{fence:60000}\"")).expect("it is JSON");
+        journal.append_report(Report::result(attempt(fence), Outcome::Succeeded { result })).expect("it is written");
+    }
+    journal.commit().expect("no record is too large");
+    assert_eq!(open(&disk).1.reports.len(), 400);
+}

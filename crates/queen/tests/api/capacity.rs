@@ -163,7 +163,7 @@ async fn assignments(forager: &mut Forager) -> Vec<AttemptRef> {
 
 #[tokio::test(start_paused = true)]
 async fn large_results_fail_only_their_own_graph_which_continues_under_a_higher_limit() {
-    let settings = [("limits.state_bytes", "2MiB"), ("lease.ttl", "10m"), ("lease.heartbeat", "200s")];
+    let settings = [("limits.state_bytes", "2MiB"), ("lease.ttl", "10m"), ("lease.heartbeat", "1m")];
     let mut cluster = Cluster::of(3, &settings).await;
     let (mut forager, _) = Forager::registered(&cluster, Hello { slots: 200, ..hello("f") }).await;
     submit(&cluster, "large", json!({"a": {"tool": "echo", "array": {"count": 100}}})).await.expect("it fits");

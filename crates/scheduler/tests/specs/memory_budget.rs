@@ -68,7 +68,7 @@ fn a_graph_with_large_results_stops_at_the_limit_and_leaves_room_for_smaller_one
     let cluster = &mut cluster(FeatureLevel::V4);
     submit_array(cluster, "large", 1_000);
     lead(cluster, Vec::new());
-    assert_eq!(cluster.state.open_count(), 121, "each attempt reserves room for its result");
+    assert_eq!(cluster.state.open_count(), 120, "each attempt reserves room for its result");
     assert_eq!(failure(cluster, 1), None);
     run_with_large_results(cluster);
     assert!((LIMIT..LIMIT + (17 << 10)).contains(&room(cluster).used));
@@ -95,7 +95,7 @@ fn a_graph_with_large_results_stops_at_the_limit_and_leaves_room_for_smaller_one
     assert_eq!(state_of(cluster, "held"), GraphState::Succeeded);
 }
 
-/// Starts 50 nodes whose 1,000 items all fail, and applies twice as many entries as the limit has room for.
+/// Starts 50 nodes whose 1,000 items all fail, and applies more entries than the limit has room for.
 fn mistyped(level: FeatureLevel) -> Cluster {
     let mut cluster = cluster(level);
     let node = |n| format!("n{n}: {{tool: work, for_each: {{$ref: list}}, args: {{$item: /ID}}}}");
@@ -105,7 +105,7 @@ fn mistyped(level: FeatureLevel) -> Cluster {
         .expect("valid");
     cluster.work();
     cluster.succeed(FORAGER, cluster.open(FORAGER)[0], &format!("{:?}", [0; 1_000])).expect("it is open");
-    (0..100).for_each(|_| lead(&mut cluster, Vec::new()));
+    (0..200).for_each(|_| lead(&mut cluster, Vec::new()));
     assert!(cluster.state.has_backlog() && !room(&cluster).allows_backlog(&cluster.state));
     cluster
 }

@@ -137,7 +137,7 @@ impl<'a> Queue<'a> {
         let Some(need_slots) = &mut self.need_slots else { return };
         if let Some(head) = head
             && placer.memory.allows(head.instance.graph)
-            && placer.state.needs_slot(head.instance.graph, head.instance.node)
+            && placer.state.is_never_prefetched(head.instance.graph, head.instance.node)
             && placer.permits.allow(subqueue)
         {
             need_slots.insert(at, head);

@@ -34,4 +34,10 @@ impl State {
             shape.is_irrevocable(node) || self.has_rate(shape.tool(node).tool) || shape.request(node).is_some()
         })
     }
+
+    /// Whether the leader gives a node only free slots. Large arguments take long to send, however quick the tool is,
+    /// so a queue of them would delay the forager's other work.
+    pub(crate) fn is_never_prefetched(&self, graph: GraphNo, node: NodeNo) -> bool {
+        self.needs_slot(graph, node) || self.graph(graph).is_some_and(|graph| graph.large_arguments.contains_key(&node))
+    }
 }

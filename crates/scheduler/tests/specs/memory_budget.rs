@@ -2,8 +2,8 @@
 
 use antfarm_model::{CostClass, EffectClass, FeatureLevel, GraphNo};
 use antfarm_scheduler::{
-    AttemptOutcome, Attempts, Command, FlowCommand, GraphState, InFlight, InstanceState, Instances, LoadError, Refusal,
-    Room, State,
+    AttemptOutcome, Attempts, Command, FlowCommand, GraphState, InFlight, InstanceState, Instances, LeaseCommand,
+    LoadError, Refusal, Registration, Room, State,
 };
 
 use crate::cluster::Cluster;
@@ -174,4 +174,24 @@ fn from_feature_level_4_a_snapshot_holds_a_shared_result_once() {
         snapshot.records().map(|record| record.len() / RESULT_BYTES).sum::<usize>()
     });
     assert_eq!(copies, [600, 2]);
+}
+
+#[test]
+fn attempts_with_large_arguments_are_not_prefetched() {
+    let open = [1_000, 1_100_000].map(|bytes| {
+        let cluster = &mut cluster(FeatureLevel::V4);
+        cluster.tool("quick", CostClass::Cpu, EffectClass::Pure);
+        let registration = Registration { prefetch: 4, ..Cluster::registration("p", 1, &["quick"]) };
+        let forager = cluster.register(registration).expect("it is new");
+        let (incarnation, level) = (cluster.incarnation(forager), FeatureLevel::V3);
+        cluster.apply(vec![Command::Lease(LeaseCommand::SetLevel { forager, incarnation, level })]);
+        let nodes = "a: {tool: work}, b: {tool: quick, array: {count: 3}, args: [{$ref: a}, {$ref: a}]}";
+        cluster.submit(&format!("{{id: g, nodes: {{{nodes}}}}}")).expect("valid");
+        cluster.work();
+        cluster.succeed(FORAGER, cluster.open(FORAGER)[0], &"1".repeat(bytes / 2)).expect("it is open");
+        cluster.finish_backlog();
+        cluster.work();
+        cluster.open(forager).len()
+    });
+    assert_eq!(open, [3, 1]);
 }

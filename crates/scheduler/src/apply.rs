@@ -103,6 +103,7 @@ impl State {
         self.core.requests.expire(self.core.elapsed);
         let mut step = Step::new(self, drafts);
         step.events.reserve(2 * entry.commands.len());
+        step.note_deferred_graphs(&entry.commands);
         step.begin_phase();
         step.fire_timers();
         step.begin_phase();

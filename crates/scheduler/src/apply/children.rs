@@ -118,6 +118,10 @@ impl Step<'_> {
         self.set_child_timer(graph, child, None);
         self.charge(2 * cost::TRANSITION);
         let Some(record) = self.state.graph(graph) else { return };
+        if record.stopped_by == Some(id) {
+            let why = self.instance(id).and_then(|outgrown| outgrown.text.clone()).unwrap_or_default();
+            return self.fail(id, Failure::Reported(&why));
+        }
         match record.child_failure(child).and_then(|(node, index)| Some((node, index, record.instance(node, index)?))) {
             Some((_, _, cause)) if cause.state == InstanceState::Expired => self.expire(&Instances::one(id)),
             Some((node, index, cause)) => {

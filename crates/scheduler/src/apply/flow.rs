@@ -7,7 +7,7 @@ use antfarm_model::{Action, GraphNo};
 use super::{Answer, Step};
 use crate::command::{Event, FlowCommand, Refusal};
 use crate::machine::State;
-use crate::state::{GraphPhase, GraphRecord, InstanceId, InstanceState, Instances, Shape, Stage};
+use crate::state::{GraphPhase, GraphRecord, InstanceId, InstanceState, Instances, Reply, Shape, Stage};
 
 impl Step<'_> {
     pub(super) fn flow(&mut self, command: &FlowCommand) -> Answer {
@@ -23,7 +23,7 @@ impl Step<'_> {
                 self.answer(instance, run, value.as_ref(), by, why)
             }
             FlowCommand::Cancel { graph, cleanup } => self.cancel_graph(graph, Some(cleanup)),
-            FlowCommand::Defer { ref graphs } => Ok(self.skip_backlogs(graphs)),
+            FlowCommand::Defer { .. } => Ok(Reply::Done), // it took effect at the start of the entry
             FlowCommand::Outgrown { instance, run, needed, limit } => self.fail_outgrown(instance, run, needed, limit),
         }
     }

@@ -10,6 +10,7 @@ use std::sync::Arc;
 use antfarm_model::GraphNo;
 
 use super::Step;
+use crate::command::{Command, FlowCommand};
 use crate::levels::Rule;
 use crate::machine::State;
 use crate::state::{Reply, Shape, Task};
@@ -44,7 +45,7 @@ pub(super) struct Work {
     running: bool,
     /// Tasks to append to their graphs' backlogs.
     deferred: Vec<(GraphNo, Task)>,
-    /// The graphs whose backlog this entry leaves alone.
+    /// The graphs whose tasks all stay in the backlog during this entry.
     skipped: BTreeSet<GraphNo>,
 }
 
@@ -115,9 +116,16 @@ impl Step<'_> {
         Arc::make_mut(self.state.core.backlog.tasks.entry(graph).or_default()).push_front(task);
     }
 
-    pub(super) fn skip_backlogs(&mut self, graphs: &[GraphNo]) -> Reply {
-        self.work.skipped.extend(graphs);
-        Reply::Done
+    /// A `Defer` covers its whole entry, including the timers and the commands before it.
+    pub(super) fn note_deferred_graphs(&mut self, commands: &[Command]) {
+        for command in commands {
+            if let Command::Flow(flow) = command
+                && let FlowCommand::Defer { graphs } = &**flow
+                && self.state.follows(Rule::MemoryBudget)
+            {
+                self.work.skipped.extend(graphs);
+            }
+        }
     }
 
     pub(super) fn store_deferred(&mut self) {
@@ -151,6 +159,7 @@ impl Step<'_> {
         }
         let shape = self.shape(graph).expect("only existing graphs have tasks");
         let limit = self.work.limit.min(self.limit_after(self.state.core.backlog.budget.div_ceil(SLICES)));
+        let limit = if self.work.skipped.contains(&graph) { 0 } else { limit };
         self.work.running = true;
         while self.work.spent < limit
             && let Some(task) = self.work.tasks.pop_front()

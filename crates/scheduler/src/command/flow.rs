@@ -52,7 +52,7 @@ pub enum FlowCommand {
         /// Whether the nodes with `when: always` still run. `false` also stops a clean-up that has begun.
         cleanup: bool,
     },
-    /// Keeps this entry from continuing the backlog of graphs that have no room to grow. Later entries are unaffected.
+    /// Keeps this entry from running the tasks of graphs that have no room to grow. They stay in the backlog.
     Defer {
         /// The graphs.
         graphs: Vec<GraphNo>,
@@ -60,7 +60,7 @@ pub enum FlowCommand {
     /// Fails a graph that cannot fit into the queens' memory, whatever its `on_failure`. Refused while it has an open
     /// attempt.
     Outgrown {
-        /// An unstarted instance, which fails with the reason.
+        /// The instance that fails with the reason: an unstarted one, or one whose child is about to end.
         instance: InstanceId,
         /// The graph's run.
         run: u32,

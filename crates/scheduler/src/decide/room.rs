@@ -4,7 +4,7 @@
 //! may grow while the room below that ceiling is at least a quarter of its own size. So a graph that is alone can
 //! reach the limit, and larger graphs are held before smaller ones.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use antfarm_model::GraphNo;
 
@@ -105,6 +105,13 @@ impl Room {
         all.filter(|graph| self.holds(state, graph, Growth::Bookkeeping)).map(|graph| graph.no)
     }
 
+    /// The held graphs in which the end of an attempt can end a child, whose result is a copy.
+    fn held_parents<'a>(&'a self, state: &'a State) -> impl Iterator<Item = GraphNo> {
+        let all = state.index.open_attempts.graphs().take_while(|_| self.is_short()).filter_map(|no| state.graph(no));
+        let parents = all.filter(|graph| graph.shape.children().next().is_some());
+        parents.filter(|graph| self.holds(state, graph, Growth::Bookkeeping)).map(|graph| graph.no)
+    }
+
     /// Whether a graph that may grow has work in the backlog.
     pub fn allows_backlog(&self, state: &State) -> bool {
         self.held_backlogs(state).count() < state.core.backlog.tasks.len()
@@ -113,14 +120,16 @@ impl Room {
     /// The command that the next entry needs, so that it does not continue the backlog of held graphs. Below feature
     /// level 4, only the whole backlog can be slowed down, which is done at the ceiling.
     pub fn backlog_command(&self, state: &State) -> Option<Command> {
-        let graphs: Vec<GraphNo> = self.held_backlogs(state).collect();
-        if !graphs.is_empty() && state.follows(Rule::MemoryBudget) && state.core.backlog.budget != THROTTLED_WORK_BUDGET
-        {
+        let (can_defer, is_throttled) =
+            (state.follows(Rule::MemoryBudget), state.core.backlog.budget == THROTTLED_WORK_BUDGET);
+        if can_defer && !is_throttled {
+            let held: BTreeSet<GraphNo> = self.held_backlogs(state).chain(self.held_parents(state)).collect();
+            let graphs = Some(Vec::from_iter(held)).filter(|graphs| !graphs.is_empty())?;
             return Some(Command::Flow(Box::new(FlowCommand::Defer { graphs })));
         }
-        let throttles = !graphs.is_empty() && !self.leaves(0) && !state.follows(Rule::MemoryBudget);
+        let throttles = !can_defer && !self.leaves(0) && self.held_backlogs(state).next().is_some();
         let units = if throttles { THROTTLED_WORK_BUDGET } else { State::DEFAULT_WORK_BUDGET };
-        (throttles != (state.core.backlog.budget == THROTTLED_WORK_BUDGET)).then_some(Command::SetWorkBudget { units })
+        (throttles != is_throttled).then_some(Command::SetWorkBudget { units })
     }
 
     /// The command that fails a held graph which would not fit even alone. It waits for the graph's open attempts, so
@@ -131,7 +140,7 @@ impl Room {
             return None;
         }
         let needed = size.bytes + graph.expected_growth() + shared.min(self.parts(2));
-        let instance = graph.first_unstarted().filter(|_| needed > self.limit)?;
+        let instance = graph.held_instance().filter(|_| needed > self.limit)?;
         Some(Command::Flow(Box::new(FlowCommand::Outgrown { instance, run: graph.run, needed, limit: self.limit })))
     }
 }

@@ -44,6 +44,11 @@ impl OpenAttempts {
         self.of.range((graph, ForagerNo(0))..=(graph, ForagerNo(u32::MAX))).map(|((_, forager), _)| *forager)
     }
 
+    /// The graphs that have open attempts.
+    pub(crate) fn graphs(&self) -> impl Iterator<Item = GraphNo> {
+        self.by_class.keys().copied()
+    }
+
     /// The open attempts of a graph in each cost class.
     pub(crate) fn open_in(&self, graph: GraphNo) -> [u32; CostClass::ALL.len()] {
         self.by_class.get(&graph).copied().unwrap_or_default()

@@ -11,7 +11,7 @@ use super::ids::{AttemptId, InstanceId};
 use super::instance::{Instance, InstanceState};
 use super::shape::Shape;
 use super::tombstone::GraphSummary;
-use super::{Core, Template};
+use super::{Core, Stage, Template};
 use crate::collections::{COUNTERS, allocated, of_entries, of_map, of_set, of_shared, of_text};
 
 /// Memory use of the stored state in bytes. O(chunks + tombstones), plus the chunks changed since the last call.
@@ -85,12 +85,19 @@ impl GraphRecord {
         samples.values().map(|it| it.unfinished * (it.bytes / it.finished.max(1)).max(Self::INSTANCE_BYTES)).sum()
     }
 
-    /// The instance that best stands for the work that a held graph cannot start. O(instances).
-    pub(crate) fn first_unstarted(&self) -> Option<InstanceId> {
+    /// The instance that best stands for the work that a held graph cannot do. O(instances).
+    pub(crate) fn held_instance(&self) -> Option<InstanceId> {
         let rank = |(id, one): &(InstanceId, &Instance)| {
-            (self.shape.is_handler(id.node), self.shape.options(id.node).optional, one.state != InstanceState::Ready)
+            let is_minor = (self.shape.is_handler(id.node), self.shape.options(id.node).optional);
+            (is_minor, !one.is_unstarted(), one.state != InstanceState::Ready)
         };
-        self.each_instance().filter(|(_, one)| one.is_unstarted()).min_by_key(rank).map(|(id, _)| id)
+        self.each_instance().filter(|(id, one)| self.can_be_outgrown(*id, one)).min_by_key(rank).map(|(id, _)| id)
+    }
+
+    /// Whether an instance can fail in its graph's name. A graph that is ending already copies no more results.
+    pub(crate) fn can_be_outgrown(&self, id: InstanceId, instance: &Instance) -> bool {
+        instance.is_unstarted()
+            || (instance.stage == Stage::InChild && self.shape.owner(id.node).is_none() && !self.is_ending())
     }
 
     /// Memory use in bytes. O(chunks), plus the changes since the last call.

@@ -1,6 +1,6 @@
 //! The leader holds the graphs that use the queens' memory, and fails those that can never fit.
 
-use antfarm_model::{CostClass, EffectClass, FeatureLevel, GraphNo};
+use antfarm_model::{CostClass, EffectClass, FeatureLevel, GraphNo, Limits};
 use antfarm_scheduler::{
     AttemptOutcome, Attempts, Command, FlowCommand, GraphState, InFlight, InstanceState, Instances, LeaseCommand,
     LoadError, Refusal, Registration, Room, State,
@@ -151,6 +151,33 @@ fn a_graph_that_cannot_fit_runs_its_handlers_and_keeps_its_results_for_a_retry()
     assert_eq!(p.cluster.apply_one(outgrown), Err(Refusal::NotReady), "it was meant for the first run");
     p.settle();
     assert_eq!(p.running(), ["b", "c"]);
+}
+
+#[test]
+fn copies_of_results_in_nested_sub_graphs_stop_at_the_limit_and_fail_their_graph() {
+    let cluster = &mut cluster(FeatureLevel::V4);
+    let nest = |step: String| format!("graph: {{result: {{$ref: a}}, nodes: {{a: {{{step}}}}}}}");
+    let nested = nest(nest(nest("tool: work".to_owned())));
+    cluster.submit(&format!("{{id: g, nodes: {{a: {{array: {{count: 60}}, {nested}}}}}}}")).expect("valid");
+    for _ in 0..30 {
+        let starts = cluster.state.evaluations(GraphNo(0), |_, _| false).run(&Limits::default());
+        lead(cluster, starts.into_iter().map(|one| Command::Flow(Box::new(one.command))).collect());
+    }
+    assert_eq!(cluster.state.open_count(), 60);
+    for (number, id) in cluster.open(FORAGER).into_iter().enumerate() {
+        let outcome = AttemptOutcome::Succeeded { result: format!("\"{number:RESULT_BYTES$}\"").into() };
+        lead(cluster, vec![Command::End { forager: FORAGER, attempts: id.into(), outcome }]);
+        (0..3).for_each(|_| lead(cluster, Vec::new()));
+    }
+    (0..200).for_each(|_| lead(cluster, Vec::new()));
+    assert!((LIMIT..LIMIT + LIMIT / 4).contains(&room(cluster).used), "{}", room(cluster).used);
+
+    cluster.apply_one(failure(cluster, 1).expect("it can never fit")).expect("it is held");
+    cluster.finish_backlog();
+    let graph = cluster.state.graph(GRAPH).expect("it exists");
+    let why = cluster.instance(graph.stopped_by.expect("it has a cause")).text.clone().expect("it has a reason");
+    assert!(graph.state() == GraphState::Failed && why.contains("limits.state_bytes is 2 MiB"), "{why}");
+    assert!(room(cluster).used < LIMIT + LIMIT / 4);
 }
 
 #[test]

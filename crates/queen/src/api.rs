@@ -14,7 +14,7 @@ use antfarm_model::TokenHash;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use self::http::problem::Problem;
-use self::http::{authenticate, authorize, budget, download, forward, locks, once};
+use self::http::{authenticate, authorize, download, forward, locks, once};
 use self::resources::cluster::{backup, digest};
 use self::resources::nodes::{files::listings::Listings, logs};
 use self::resources::{archive, bundles, store::prune};
@@ -56,7 +56,6 @@ pub(crate) struct Parts {
     shared: Shared,
     backups: Arc<Semaphore>,
     bodies: Arc<Semaphore>,
-    budget: budget::Budget,
     large_graphs: Arc<Semaphore>,
     large_views: Arc<Semaphore>,
     uploads: Arc<Semaphore>,
@@ -101,7 +100,6 @@ impl Api {
             bodies: Arc::new(Semaphore::new(MAX_BODIES_KIB)),
             large_graphs: Arc::new(Semaphore::new(MAX_LARGE_GRAPHS)),
             large_views: Arc::new(Semaphore::new(MAX_LARGE_VIEWS)),
-            budget: budget::Budget::default(),
             uploads: Arc::new(Semaphore::new(MAX_UPLOADS)),
             bundle_uploads: Arc::new(Semaphore::new(bundles::MAX_BUNDLE_UPLOADS)),
             downloads: Arc::new(Semaphore::new(download::MAX_DOWNLOADS)),

@@ -2,9 +2,10 @@
 //!
 //! Every queen measures its resources (`sampler.rs`) and reports them to the others. All queens store the same state,
 //! so the leader checks the size of its own copy against each report (`accounting.rs`). The scheduler's [`Room`]
-//! decides which graphs may use the memory that is left.
+//! decides which graphs may use the memory that is left. Large temporary values take room in `budget.rs`.
 
 mod accounting;
+mod budget;
 pub(crate) mod sampler;
 mod shortage;
 pub(crate) mod watermarks;
@@ -19,6 +20,8 @@ use antfarm_replication::Replica;
 use antfarm_scheduler::{GraphPhase, GraphRecord, Growth, Room, State};
 
 use self::accounting::{Accounting, Count, Measurement};
+use self::budget::Pool;
+pub(crate) use self::budget::{Allotment, Share};
 pub(crate) use self::shortage::{DISK_REMEDY, MEMORY_REMEDY, Shortage};
 use self::watermarks::{Demand, attempt_bytes};
 
@@ -39,6 +42,8 @@ pub(crate) struct Capacity {
     env: Env,
     replica: Replica,
     accounting: Arc<Mutex<Accounting>>,
+    operations: Pool,
+    responses: Pool,
 }
 
 /// Capacity reserved for a submission. Dropping it releases the reservation.
@@ -49,7 +54,17 @@ pub(crate) struct Reservation {
 
 impl Capacity {
     pub(crate) fn new(env: Env, replica: Replica) -> Self {
-        Self { env, replica, accounting: Arc::default() }
+        Self { env, replica, accounting: Arc::default(), operations: Pool::new(), responses: Pool::new() }
+    }
+
+    /// The memory for submitting large documents and bundles, for backups, and for graphs read from the archive.
+    pub(crate) fn operations(&self) -> Share {
+        self.operations.of_size(watermarks::operation_bytes(self.memory_bytes()))
+    }
+
+    /// The memory for responses until they are sent. It is separate, so that slow clients cannot delay a backup.
+    pub(crate) fn responses(&self) -> Share {
+        self.responses.of_size(watermarks::response_bytes(self.memory_bytes()))
     }
 
     /// Reserves room for a submission on all members.
@@ -148,9 +163,9 @@ impl Capacity {
         self.accounting().measured.large.clone()
     }
 
-    /// Whether this queen has the memory to parse a graph document.
-    pub(crate) fn can_parse(&self, document: &[u8]) -> bool {
-        self.memory_bytes().is_none_or(|memory| watermarks::can_parse(document, memory))
+    /// The memory that parsing a graph document takes, or `None` if this queen cannot afford it.
+    pub(crate) fn parse_bytes(&self, document: &[u8]) -> Option<u64> {
+        watermarks::parse_bytes(document, self.memory_bytes())
     }
 
     /// The memory that this process may use.

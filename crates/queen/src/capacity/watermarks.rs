@@ -9,6 +9,9 @@ const MIB: u64 = 1 << 20;
 /// Memory that a queen needs besides its state: stacks, log caches, the event ring and Raft's tables.
 const BASE_BYTES: u64 = 128 * MIB;
 
+/// The memory that a queen assumes for its working memory if it cannot measure any.
+const ASSUMED_BYTES: u64 = 4_096 * MIB;
+
 /// Disk bytes per byte of log. sled rewrites a page several times before it reuses the space.
 const LOG_AMPLIFICATION: u64 = 4;
 
@@ -83,11 +86,26 @@ fn spare(memory_bytes: u64) -> u64 {
     memory_bytes.saturating_sub(BASE_BYTES).max(memory_bytes / 4)
 }
 
-/// Whether parsing a document takes at most half the spare memory. The state's size is deliberately ignored, so that an
-/// accepted document can always be resubmitted.
-pub(super) fn can_parse(document: &[u8], memory_bytes: u64) -> bool {
-    let fits = |values: usize| 4 * document.len() as u64 + VALUE_BYTES * values as u64 <= spare(memory_bytes) / 2;
-    fits(document.len()) || fits(document.iter().filter(|byte| b",:[{\n".contains(byte)).count())
+/// Large operations share half the spare memory, which is twice the default limit of the state.
+pub(super) fn operation_bytes(memory_bytes: Option<u64>) -> u64 {
+    spare(memory_bytes.unwrap_or(ASSUMED_BYTES)) / 2
+}
+
+pub(super) fn response_bytes(memory_bytes: Option<u64>) -> u64 {
+    memory_bytes.unwrap_or(ASSUMED_BYTES) / 16
+}
+
+/// The memory that parsing a document takes, unless that exceeds the share of large operations. The state's size is
+/// deliberately ignored, so that an accepted document can always be resubmitted.
+pub(super) fn parse_bytes(document: &[u8], memory_bytes: Option<u64>) -> Option<u64> {
+    let values = document.iter().filter(|byte| matches!(byte, b',' | b':' | b'[' | b'{' | b'\n')).count();
+    let bytes = 4 * document.len() as u64 + VALUE_BYTES * values as u64;
+    (memory_bytes.is_none() || bytes <= operation_bytes(memory_bytes)).then_some(bytes)
+}
+
+/// The memory of a graph that was read from the archive. The stored form is more compact, except for equal results.
+pub(crate) fn archived_graph_bytes(instances: u32, stored_bytes: u64) -> u64 {
+    GRAPH_BYTES + u64::from(instances) * (NODE_BYTES + GraphRecord::INSTANCE_BYTES) + 2 * stored_bytes
 }
 
 pub(crate) fn memory_pressure(resources: &Resources, demand: Demand) -> Pressure {
@@ -177,7 +195,7 @@ mod tests {
 
     #[test]
     fn many_small_values_need_more_parsing_memory_than_one_value_of_the_same_size() {
-        assert!(can_parse(&b"aa".repeat(10_000), MIB));
-        assert!(!can_parse(&b"0,".repeat(10_000), MIB));
+        assert_eq!(parse_bytes(&b"aa".repeat(10_000), Some(MIB)), Some(80_000));
+        assert_eq!(parse_bytes(&b"0,".repeat(10_000), Some(MIB)), None);
     }
 }

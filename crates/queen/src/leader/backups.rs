@@ -1,7 +1,7 @@
 //! Takes, verifies and prunes automatic backups, in a task beside the leader's loop.
 //!
 //! ```text
-//! BeginBackup ─▶ compare digests ─▶ write ─▶ read back, load ─▶ KeepBackup ─▶ receipt ─▶ ForgetBackups ─▶ delete
+//! BeginBackup ─▶ pack, load ─▶ compare digests ─▶ write, read back ─▶ KeepBackup ─▶ receipt ─▶ ForgetBackups ─▶ delete
 //! ```
 //!
 //! The steps after `KeepBackup` follow from the state, so the next leader completes them. A deletion needs a committed
@@ -15,6 +15,7 @@ use antfarm_model::{GraphNo, LogIndex, Namespace, Span, StoreMarker, WallTime};
 use antfarm_replication::backup::{self, BackupError};
 use antfarm_scheduler::{BackupRecord, FilesCommand, InstanceState, Refusal, Rule, State};
 use antfarm_store::{BackupId, BackupReceipt, ListedBackup, Receipt, Store, StoreError};
+use bytes::Bytes;
 use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep, timeout};
 
@@ -45,6 +46,8 @@ const CONFIRM_TIMEOUT: Duration = Duration::from_secs(5);
 /// The compressed backup shares the memory with two copies of the state.
 const SHARE_OF_MEMORY: u64 = 3;
 
+const READ_BACK_BYTES: usize = 8 << 20;
+
 /// A handle to the task. Dropping it stops the task.
 pub(super) struct Backups {
     _stop: oneshot::Sender<()>,
@@ -60,6 +63,8 @@ enum Failure {
     ReadBack,
     #[error("the compressed backup exceeds a third of the leader's memory; delete graphs, or add memory")]
     TooLarge,
+    #[error("the backup loads as a different state")]
+    Differs,
     #[error("the backup does not load: {0}")]
     Load(#[from] BackupError),
     #[error("a graph was retried or another backup began before the state was copied")]
@@ -146,6 +151,9 @@ impl Task {
 
     /// Returns the backup's index if a second queen has confirmed its digest.
     async fn take(&self) -> Result<Option<LogIndex>, Failure> {
+        self.prepare_store().await?;
+        // This covers a second state, and a backup that does not compress.
+        let mut room = self.shared.capacity.operations().take(2 * self.shared.capacity.state_bytes()).await;
         let (shared, taken_at) = (&self.shared, self.now());
         let begun = shared.replica.checkpoints().at_next_backup(move |state| {
             let pending = state.backups().pending.as_ref()?;
@@ -153,14 +161,21 @@ impl Task {
         });
         self.propose(FilesCommand::BeginBackup { taken_at }).await?;
         let (index, snapshot) = begun.await.ok().flatten().ok_or(Failure::Overtaken)?;
-        self.prepare_store().await?;
 
         let (id, cluster) = (BackupId { namespace: self.namespace, index }, shared.config.cluster_id.clone());
         let max_bytes = shared.capacity.memory_bytes().map_or(u64::MAX, |memory| memory / SHARE_OF_MEMORY);
-        let (began, pack) =
-            (Instant::now(), move || (backup::compress(cluster, taken_at, &snapshot, max_bytes), snapshot.digest()));
-        let (packed, digest) = shared.env.blocking(pack).await;
-        let packed = packed.ok_or(Failure::TooLarge)?;
+        let pack = move || {
+            let (packed, digest) = (backup::compress(cluster, taken_at, &snapshot, max_bytes), snapshot.digest());
+            drop(snapshot);
+            let packed = packed.ok_or(Failure::TooLarge)?;
+            let (_, loaded) = backup::unpack_and_load(Cursor::new(&packed))?;
+            (loaded.snapshot().digest() == digest).then_some(()).ok_or(Failure::Differs)?;
+            drop(loaded);
+            room.shrink_to(packed.len() as u64);
+            Ok::<_, Failure>((Bytes::from(packed), digest, room))
+        };
+        let began = Instant::now();
+        let (packed, digest, _room) = shared.env.blocking(pack).await?;
         let compare = async {
             loop {
                 match shared.replica.health().is_confirmed(index, digest) {
@@ -171,16 +186,20 @@ impl Task {
         };
         let is_confirmed = timeout(CONFIRM_TIMEOUT + began.elapsed(), compare).await == Ok(true);
         let bytes = packed.len();
-        self.store.put_backup(id, packed.into()).await?;
-
-        let stored = self.store.read_backup(&id.key(), None).await?.ok_or(Failure::ReadBack)?;
-        let load = move || backup::unpack_and_load(Cursor::new(stored)).map(|(_, state)| state.snapshot().digest());
-        if shared.env.blocking(load).await? != digest {
-            return Err(Failure::ReadBack);
-        }
+        self.store.put_backup(id, packed.clone()).await?;
+        self.read_back(id, &packed).await?;
         self.propose(FilesCommand::KeepBackup { index }).await?;
         tracing::info!(url = self.store.backup_url(id), bytes, is_confirmed, "backup taken and verified");
         Ok(is_confirmed.then_some(index))
+    }
+
+    /// Compares the stored backup with `packed`, part by part.
+    async fn read_back(&self, id: BackupId, packed: &[u8]) -> Result<(), Failure> {
+        for (start, part) in (0..).step_by(READ_BACK_BYTES).zip(packed.chunks(READ_BACK_BYTES)) {
+            let stored = self.store.read_backup(&id.key(), Some(start..start + READ_BACK_BYTES as u64)).await?;
+            stored.filter(|stored| stored == part).ok_or(Failure::ReadBack)?;
+        }
+        Ok(())
     }
 
     /// Gives the newest kept backup its receipt. Returns `false` if the store has lost that backup. If another leader took

@@ -152,6 +152,8 @@ fn resources(page: &mut Page, shared: &Shared) {
     let attempts = shared.replica.read(antfarm_scheduler::State::open_count) as u64;
     let reserved = attempts * attempt_bytes(&shared.settings.current().limits);
     page.gauge("antfarm_state_reserved_bytes", "Memory reserved for the results of open attempts.", reserved);
+    let working = shared.capacity.operations().taken_bytes() + shared.capacity.responses().taken_bytes();
+    page.gauge("antfarm_working_reserved_bytes", "Memory reserved for large operations and responses.", working);
     if let Some(bytes) = resources.disk_free_bytes {
         page.gauge("antfarm_disk_free_bytes", "Free space on the data directory's file system.", bytes);
     }

@@ -158,7 +158,7 @@ impl Backend for Truncating {
 }
 
 #[tokio::test(start_paused = true)]
-async fn backups_that_do_not_load_displace_nothing_and_raise_a_warning() {
+async fn backups_that_the_store_damages_displace_nothing_and_raise_a_warning() {
     let backend = MemoryBackend::default();
     let mut cluster = start(1, &backend, "1").await;
     let good = next_backup(&cluster, &backend).await;
@@ -166,7 +166,7 @@ async fn backups_that_do_not_load_displace_nothing_and_raise_a_warning() {
     cluster.restart_with(1, |_| {}).await;
     sleep(5 * EVERY).await;
     let alarm = wait_until_raised(&cluster, 1, AlarmName::BackupOverdue, None).await;
-    assert!(!alarm.critical && alarm.message.contains("does not load"), "{alarm:?}");
+    assert!(!alarm.critical && alarm.message.contains("as it was written"), "{alarm:?}");
     assert!(metric(&cluster, 1, "antfarm_backup_failures_total").await > Some(2));
     assert_eq!(verified(&cluster, &backend).await, [good]);
     assert_eq!(count(&backend, ".backup"), 2, "failed backups do not pile up");

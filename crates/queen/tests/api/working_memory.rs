@@ -10,6 +10,7 @@ use tokio::time::{sleep, timeout};
 use crate::cluster::Cluster;
 use crate::contract::send;
 use crate::forager::{Forager, hello};
+use crate::metrics::metric;
 use crate::slow_clients::stall;
 
 const SECOND: Duration = Duration::from_secs(1);
@@ -38,6 +39,29 @@ async fn large_reads_and_expanding_graphs_wait_while_a_slow_reader_holds_the_bud
     assert_eq!(submitted.await.status(), 201);
     let body = axum::body::to_bytes(read.await.into_body(), usize::MAX).await.expect("it is complete");
     assert_eq!(serde_json::from_slice::<serde_json::Value>(&body).expect("it is JSON")["args"][60], text);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_large_document_waits_for_the_memory_of_a_backup_and_a_small_one_does_not() {
+    let mut cluster = Cluster::of(1, &[("limits.state_bytes", "64MiB")]).await;
+    cluster.clocks.memory_bytes = Some(32 << 20); // 4 MiB for large operations
+    cluster.restart_with(1, |_| ()).await;
+    let graph =
+        |id: u32| json!({"id": format!("g{id}"), "nodes": {"a": {"tool": "echo", "args": "x".repeat(400_000)}}});
+    for id in 0..8 {
+        cluster.client().submit(graph(id).to_string(), "application/json").await.expect("it is valid");
+    }
+    sleep(3 * SECOND).await;
+    let slow = stall(&cluster, 1, "GET /v1/cluster/backup HTTP/1.1\r\n\r\n").await;
+    sleep(SECOND).await;
+    assert!(metric(&cluster, 1, "antfarm_working_reserved_bytes").await > Some(3 << 20));
+
+    let large = graph(8).to_string();
+    let mut submitted = Box::pin(send(&cluster, 1, Request::post("/v1/graphs"), &large));
+    assert!(timeout(SECOND, &mut submitted).await.is_err());
+    cluster.submit("small").await;
+    drop(slow);
+    assert_eq!(submitted.await.status(), 201);
 }
 
 #[tokio::test(start_paused = true)]

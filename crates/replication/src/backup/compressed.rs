@@ -22,7 +22,9 @@ pub fn compress(cluster: Name, taken_at: WallTime, state: &Snapshot, max_bytes: 
             return None;
         }
     }
-    Some(gzip.finish().expect("writing to memory cannot fail"))
+    let mut packed = gzip.finish().expect("writing to memory cannot fail");
+    packed.shrink_to_fit();
+    Some(packed)
 }
 
 /// Like [`load`], for a backup that may be compressed. The size in the result is the uncompressed one.

@@ -1,7 +1,6 @@
-//! Bounds the memory of what requests produce: responses until they are sent, and graphs that outgrow their documents.
+//! Makes requests wait for working memory, and counts a large response until it is sent.
 
 use std::convert::Infallible;
-use std::sync::Arc;
 use std::time::Duration;
 
 use axum::body::{Body, HttpBody as _, to_bytes};
@@ -10,21 +9,12 @@ use axum::http::header;
 use axum::response::Response;
 use bytes::Bytes;
 use futures_util::stream;
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
-use tokio::time::{Instant, timeout_at};
+use tokio::time::{Instant, timeout, timeout_at};
 
 use super::handler::Handler;
 use super::problem::Problem;
 use crate::api::Api;
-
-/// The budget is the queen's memory divided by this.
-const SHARE_OF_MEMORY: u64 = 16;
-
-/// The budget of a queen that does not know its memory.
-const DEFAULT_BYTES: u64 = 256 << 20;
-
-/// The budget is counted in fractions, because the memory limit can change.
-const FRACTIONS: u32 = 1 << 20;
+use crate::capacity::Allotment;
 
 /// A value up to this size needs no room, so that slow readers cannot block small requests.
 const FREE_BYTES: u64 = 64 << 10;
@@ -35,19 +25,10 @@ const PIECE_BYTES: usize = 32 << 10;
 /// How long a request waits for room before the client is told to repeat it.
 const WAIT_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// The room that all requests share. They get it in the order in which they ask.
-pub(crate) struct Budget(Arc<Semaphore>);
-
 /// A value that holds its room in the budget until it is dropped.
 pub(crate) struct Counted<T> {
     pub(crate) value: T,
-    _room: Option<OwnedSemaphorePermit>,
-}
-
-impl Default for Budget {
-    fn default() -> Self {
-        Self(Arc::new(Semaphore::new(FRACTIONS as usize)))
-    }
+    _room: Allotment,
 }
 
 impl AsRef<[u8]> for Counted<Box<[u8]>> {
@@ -81,31 +62,31 @@ impl Api {
         build: impl Fn() -> F,
         size: impl Fn(&T) -> u64,
     ) -> Result<Counted<T>, Problem> {
-        let (mut room, mut deadline) = (None::<OwnedSemaphorePermit>, None);
+        let (mut room, mut deadline) = (Allotment::default(), None);
         loop {
             let value = build().await?;
-            let needed = self.fractions(size(&value));
-            if needed as usize <= room.as_ref().map_or(0, OwnedSemaphorePermit::num_permits) {
+            let needed = size(&value);
+            if needed <= FREE_BYTES || room.covers(needed) {
                 return Ok(Counted { value, _room: room });
             }
             drop(room);
-            if let Ok(room) = self.budget.0.clone().try_acquire_many_owned(needed) {
-                return Ok(Counted { value, _room: Some(room) });
+            let share = self.shared.capacity.responses();
+            if let Some(room) = share.try_take(needed) {
+                return Ok(Counted { value, _room: room });
             }
             drop(value);
             // Ask for a little more, because the value may grow meanwhile.
-            let waiting = self.budget.0.clone().acquire_many_owned((needed + needed / 8).min(FRACTIONS));
-            let waited = timeout_at(*deadline.get_or_insert(Instant::now() + WAIT_TIMEOUT), waiting).await;
-            room = waited.map_err(|_| Problem::overloaded("too many large requests are in progress: try again"))?.ok();
+            let deadline = *deadline.get_or_insert(Instant::now() + WAIT_TIMEOUT);
+            room = timeout_at(deadline, share.take(needed + needed / 8)).await.map_err(|_| no_room())?;
         }
     }
 
-    fn fractions(&self, bytes: u64) -> u32 {
-        if bytes <= FREE_BYTES {
-            return 0;
-        }
-        let budget = self.shared.capacity.memory_bytes().map_or(DEFAULT_BYTES, |memory| memory / SHARE_OF_MEMORY);
-        let fractions = bytes.saturating_mul(FRACTIONS.into()).div_ceil(budget.max(1));
-        u32::try_from(fractions).unwrap_or(FRACTIONS).min(FRACTIONS)
+    /// Waits for the memory of a large operation.
+    pub(crate) async fn reserve_memory(&self, bytes: u64) -> Result<Allotment, Problem> {
+        timeout(WAIT_TIMEOUT, self.shared.capacity.operations().take(bytes)).await.map_err(|_| no_room())
     }
+}
+
+fn no_room() -> Problem {
+    Problem::overloaded("too many large requests are in progress: try again")
 }

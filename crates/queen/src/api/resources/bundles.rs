@@ -12,8 +12,8 @@ use axum::response::Response;
 use bytes::Bytes;
 
 use super::graphs::upload::{Upload, acquire_permit, part_bytes};
-use crate::api::Api;
 use crate::api::http::problem::{Kind, Problem};
+use crate::api::{Api, MAX_INLINE_BYTES};
 use crate::capacity::watermarks::{Demand, format_size};
 
 /// Maximum number of bundles between parsing and commit. The limit on request bodies does not bound their memory,
@@ -23,12 +23,17 @@ pub(crate) const MAX_BUNDLE_UPLOADS: usize = 4;
 /// This process's memory is divided by this to get the largest bundle that it parses. Parsing makes several copies.
 const BUNDLE_SHARE_OF_MEMORY: u64 = 8;
 
+/// How many copies of a bundle exist while it is parsed and proposed.
+const BUNDLE_COPIES: u64 = 3;
+
 /// Stores a bundle. Returns 201 if it is new, and otherwise 200, after postponing its expiry.
 pub(crate) async fn put(api: Api, _: NoQuery, body: Bytes) -> Result<(StatusCode, Json<BundleView>), Problem> {
     api.require_files_level().await?;
     let permit = acquire_permit(&api.bundle_uploads, "bundles are being uploaded").await?;
     let (limit, part_bytes) = (api.shared.options.bundle_limit(), part_bytes(&api.shared.settings.current().limits));
     let affordable = api.shared.capacity.memory_bytes().map_or(limit, |memory| memory / BUNDLE_SHARE_OF_MEMORY);
+    let needed = if body.len() > MAX_INLINE_BYTES { BUNDLE_COPIES * limit.min(affordable) } else { 0 };
+    let mut room = api.reserve_memory(needed).await?;
     let read = move || {
         let bundle = Bundle::read(&body, limit.min(affordable));
         bundle.map(|it| (it.digest(), it.archive().len(), it.file_count(), Upload::new(it.archive(), part_bytes)))
@@ -45,6 +50,7 @@ pub(crate) async fn put(api: Api, _: NoQuery, body: Bytes) -> Result<(StatusCode
             Problem::new(Kind::OutOfCapacity, detail)
         }
     })?;
+    room.shrink_to(BUNDLE_COPIES * bytes as u64);
     let view = Json(BundleView { digest: digest.to_string(), bytes: bytes as u64, files: Some(files) });
 
     let lock = api.upload_locks.lock(upload.id).await;
@@ -54,7 +60,7 @@ pub(crate) async fn put(api: Api, _: NoQuery, body: Bytes) -> Result<(StatusCode
     let reservation = api.shared.capacity.admit(Demand::of_bundle(bytes)).await.map_err(|shortage| {
         Problem::new(Kind::OutOfCapacity, format!("no room for the bundle: with it, {shortage}; {}", shortage.remedy()))
     })?;
-    let (leader, held) = (api.clone(), (reservation, api.upload_permit(&upload).await?, lock, permit));
+    let (leader, held) = (api.clone(), (reservation, api.upload_permit(&upload).await?, lock, permit, room));
     let commit = async move {
         let id = upload.id;
         let part = |part, _, bytes| FilesCommand::UploadBundle { upload: id, part, bytes }.into();

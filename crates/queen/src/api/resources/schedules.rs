@@ -65,7 +65,7 @@ pub(crate) async fn put(
     let bundle = query.bundle.as_deref().map(query_digest).transpose()?;
     (options.id, options.bundle) = (Some(id.clone()), bundle);
     let (limits, tools, now) = (api.shared.settings.current().limits, api.known_tools(), api.wall_time());
-    let may_expand = document::may_expand(&body);
+    let (may_expand, _room) = (document::may_expand(&body), api.reserve_for_document(&body).await?);
     let read = move || read(&body, &options, &limits, &tools, now);
     let read = if may_expand { api.run_with_parse_permit(read).await? } else { api.shared.env.blocking(read).await };
     let Checked { schedule, mut warnings, producer, level_3_feature, requests, approvers } =

@@ -3,9 +3,10 @@
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
+use antfarm_api::views::GraphView;
 use antfarm_model::{ForagerNo, LogIndex, Name, Series};
 use antfarm_scheduler::{AttemptId, LoadError, Loader, State};
-use antfarm_store::{Archive, ArchiveError, ArchivedGraph, ArchivedLog, Extent, StoredLog};
+use antfarm_store::{Archive, ArchiveError, ArchivedGraph, ArchivedLog, Entry, Extent, StoredLog};
 use futures_util::future::BoxFuture;
 use tokio::sync::{Mutex, OwnedSemaphorePermit, Semaphore, oneshot};
 use tokio::time::timeout;
@@ -14,9 +15,11 @@ use crate::api::Api;
 use crate::api::http::problem::{Kind, Problem};
 use crate::api::resources::graphs::snapshot::{GraphSnapshot, no_such_graph};
 use crate::api::resources::graphs::upload::acquire_permit;
+use crate::capacity::Allotment;
+use crate::capacity::watermarks::archived_graph_bytes;
 
-/// Graphs that take more bytes than this in the archive are loaded one at a time.
-const MAX_SMALL_BYTES: u64 = 1 << 20;
+/// Graphs that need more memory than this reserve it, and are loaded one at a time.
+const MAX_SMALL_BYTES: u64 = 2 << 20;
 
 /// How long the latest large graph stays in memory, because a command or a page makes several requests about it.
 const LARGE_KEPT_FOR: Duration = Duration::from_mins(1);
@@ -32,14 +35,26 @@ pub(crate) struct Loaded {
     archive: Archive,
     extent: Extent,
     logs: Vec<ArchivedLog>,
-    _permit: OwnedSemaphorePermit,
+    _permit: Permit,
+}
+
+type Permit = (OwnedSemaphorePermit, Allotment);
+
+/// Where the archive holds a graph.
+struct Located {
+    archive: Archive,
+    extent: Extent,
+    /// The memory that the graph needs once it is loaded.
+    memory_bytes: u64,
+    /// The log index at which the archive had it there.
+    at: LogIndex,
 }
 
 /// Limits the archived graphs in memory. Each holds a permit from before it is read until it is freed.
 pub(crate) struct LoadedGraphs {
     small: Arc<Semaphore>,
     large: Arc<Semaphore>,
-    /// The latest large graph. A task owns it until its time is over or the sender is dropped.
+    /// The latest large graph. A task owns it until its time is over, its room is wanted or the sender is dropped.
     latest: Mutex<Option<(Weak<Loaded>, oneshot::Sender<()>)>>,
 }
 
@@ -63,14 +78,14 @@ impl Api {
     /// For a graph that the state does not have. The command that removed it has also moved the archive's head.
     pub(crate) fn find_archived<'a>(&'a self, reference: &'a str) -> BoxFuture<'a, Result<GraphSnapshot, Problem>> {
         Box::pin(async move {
-            let (archive, extent, at) = self.locate_archived(reference).await?;
-            let loaded = if extent.bytes <= MAX_SMALL_BYTES {
+            let Located { archive, extent, memory_bytes, at } = self.locate_archived(reference).await?;
+            let loaded = if memory_bytes <= MAX_SMALL_BYTES {
                 let permit = acquire_permit(&self.archived_graphs.small, "archived graphs are being read").await?;
                 let graph = self.read_archive(read_graph(&archive, extent)).await?;
-                self.load(archive, extent, graph, permit).await?
+                self.load(archive, extent, graph, (permit, Allotment::default())).await?
             } else {
                 // A task of its own finishes the load even if the client gives up, so that a retry finds it.
-                self.shared.env.within(self.clone().load_large(archive, extent)).await?
+                self.shared.env.within(self.clone().load_large(archive, extent, memory_bytes)).await?
             };
             GraphSnapshot::of_archived(loaded, split_reference(reference).0, at)
         })
@@ -102,8 +117,7 @@ impl Api {
         }
     }
 
-    /// Where the archive holds a graph, and the log index at which that was true.
-    async fn locate_archived(&self, reference: &str) -> Result<(Archive, Extent, LogIndex), Problem> {
+    async fn locate_archived(&self, reference: &str) -> Result<Located, Problem> {
         let (id, number) = split_reference(reference);
         let (Ok(name), Ok(archive)) = (Name::new(id), self.archive(Series::Graphs)) else {
             return Err(no_such_graph(reference));
@@ -115,22 +129,29 @@ impl Api {
             let kind = if problem.kind == Kind::FilesGone { Kind::NotFound } else { problem.kind };
             Problem::new(kind, format!("there is no current graph {reference:?}; {}", problem.detail))
         })?;
+        let instances = entry.as_ref().and_then(Entry::summary).map_or(0, |view: GraphView| view.nodes.total);
         let extent = entry.and_then(|entry| entry.extent).ok_or_else(|| no_such_graph(reference))?;
-        Ok((archive, extent, at))
+        Ok(Located { archive, extent, memory_bytes: archived_graph_bytes(instances, extent.bytes), at })
     }
 
-    async fn load_large(self, archive: Archive, extent: Extent) -> Result<Arc<Loaded>, Problem> {
+    async fn load_large(self, archive: Archive, extent: Extent, memory_bytes: u64) -> Result<Arc<Loaded>, Problem> {
         let mut latest = self.archived_graphs.latest.lock().await;
         if let Some(loaded) = latest.as_ref().and_then(|(kept, _)| kept.upgrade()).filter(|it| it.extent == extent) {
             return Ok(loaded);
         }
         *latest = None;
         let permit = acquire_permit(&self.archived_graphs.large, "large archived graphs are being read").await?;
+        let permit = (permit, self.reserve_memory(memory_bytes).await?);
         let graph = read_graph(&archive, extent).await?;
         let loaded = self.load(archive, extent, graph, permit).await?;
         let ((release, released), kept, env) = (oneshot::channel(), Arc::clone(&loaded), self.shared.env.clone());
+        let share = self.shared.capacity.operations();
         self.shared.env.spawn(async move {
-            let _ = timeout(LARGE_KEPT_FOR, released).await; // either one frees the graph
+            tokio::select! {
+                biased;
+                _ = timeout(LARGE_KEPT_FOR, released) => {}
+                () = share.wanted() => {}
+            }
             env.blocking(move || drop(kept)).await;
         });
         *latest = Some((Arc::downgrade(&loaded), release));
@@ -142,7 +163,7 @@ impl Api {
         archive: Archive,
         extent: Extent,
         (graph, loader): ReadGraph,
-        permit: OwnedSemaphorePermit,
+        permit: Permit,
     ) -> Result<Arc<Loaded>, Problem> {
         let load = move || {
             let state = loader.and_then(|loader| loader.finish());

@@ -27,6 +27,8 @@ pub(crate) async fn get(api: Api, _: NoQuery) -> Result<Response, Problem> {
     let permit = api.backups.clone().try_acquire_owned();
     let permit =
         permit.map_err(|_| Problem::overloaded("too many backups are in progress; try again when one ends"))?;
+    // The snapshot keeps everything that is changed or deleted during the download.
+    let room = api.reserve_memory(api.shared.capacity.state_bytes()).await?;
     let snapshot = api.shared.replica.read(antfarm_scheduler::State::snapshot);
     let index = snapshot.position().index;
     if index.0 == 0 {
@@ -48,7 +50,7 @@ pub(crate) async fn get(api: Api, _: NoQuery) -> Result<Response, Problem> {
         drop((sender, permit));
         tracing::info!(%index, is_complete, "backup sent");
         // The snapshot may hold the last reference to large graphs, so drop it on a blocking thread.
-        env.blocking(move || drop(snapshot)).await;
+        env.blocking(move || drop((snapshot, room))).await;
     });
     let body = stream::poll_fn(move |context| {
         chunks

@@ -41,6 +41,7 @@ pub(crate) async fn submit(
     api.require_level(FeatureLevel::V3, "batches").await?;
     let mut options = ReadOptions::new(Format::Json);
     options.bundle = query.bundle.as_deref().map(query_digest).transpose()?;
+    let _room = api.reserve_for_document(&body).await?;
     let graphs = api.with_reader(body, move |body, reader| read(body, reader, &options)).await?;
     let mut view = SubmittedBatch::default();
     let warnings = |(index, graph)| api.warnings_about(graph).into_iter().map(move |warning| within(index, warning));

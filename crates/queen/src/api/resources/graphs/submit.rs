@@ -21,6 +21,7 @@ use crate::api::http::problem::{Kind, Problem};
 use crate::api::resources::bundles::query_digest;
 use crate::api::resources::store::requirements::first_producer;
 use crate::api::{Api, MAX_INLINE_BYTES};
+use crate::capacity::Allotment;
 use crate::capacity::watermarks::{Demand, format_size};
 
 /// The longest wait for the end of a submitted graph. It is below the time after which clients also try another queen,
@@ -38,7 +39,7 @@ pub(crate) async fn submit(
     let options = read_options(&headers, query)?;
     let wait = requested_wait(&headers)?;
 
-    let has_bundle = options.bundle.is_some();
+    let (has_bundle, room) = (options.bundle.is_some(), api.reserve_for_document(&body).await?);
     let read = move |body: &[u8], reader: &Reader<'_>| reader.read(body, &options).map_err(Problem::invalid);
     // Aliases and parameters can make a graph far larger than its body, which is already counted.
     let growth = |graph: &ParsedGraph| graph.bytes.len().saturating_sub(2 * body.len()) as u64;
@@ -61,6 +62,7 @@ pub(crate) async fn submit(
     } else {
         commit.await?
     };
+    drop(room);
     if let Some(wait) = wait
         && let Ok(graph) = api.graph_number(&id)
     {
@@ -118,19 +120,24 @@ fn uncommitted(id: &str) -> Response {
 }
 
 impl Api {
+    /// Reserves the memory for parsing and committing a document. A small one needs none, so it never waits.
+    pub(crate) async fn reserve_for_document(&self, body: &[u8]) -> Result<Allotment, Problem> {
+        let Some(bytes) = self.shared.capacity.parse_bytes(body) else {
+            let (member, size) = (self.shared.config.id, format_size(body.len() as u64));
+            let detail = format!(
+                "queen {member} has too little memory to parse this document of {size}; split the graph, or add memory"
+            );
+            return Err(Problem::new(Kind::OutOfCapacity, detail));
+        };
+        if body.len() <= MAX_INLINE_BYTES { Ok(Allotment::default()) } else { self.reserve_memory(bytes).await }
+    }
+
     /// Runs `read` on a request's body, on a blocking thread if that can take long.
     pub(super) async fn with_reader<T: Send + 'static>(
         &self,
         body: Bytes,
         read: impl FnOnce(&[u8], &Reader<'_>) -> Result<T, Problem> + Send + 'static,
     ) -> Result<T, Problem> {
-        if !self.shared.capacity.can_parse(&body) {
-            let (member, size) = (self.shared.config.id, format_size(body.len() as u64));
-            let detail = format!(
-                "queen {member} has too little memory to parse this document of {size}; split the graph, or add memory"
-            );
-            return Err(Problem::new(Kind::OutOfCapacity, detail));
-        }
         let (limits, known) = (self.shared.settings.current().limits, self.known_tools());
         let replica = self.shared.replica.clone();
         let now = self.shared.published_wall().unwrap_or_else(|| replica.read(antfarm_scheduler::State::wall));

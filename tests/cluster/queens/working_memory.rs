@@ -11,9 +11,8 @@ use serde_json::json;
 use crate::support::fixtures::{GRAPH_TIMEOUT, array, single};
 
 fn restart_with_memory(cluster: &Cluster, queen: &Queen, mib: u64) {
-    // Each thread's stack counts against the limit, so their number must not depend on the machine.
     let (kib, binary) = (mib << 10, antfarm_testkit::binary().display());
-    let text = format!("#!/bin/sh\nulimit -d {kib}\nexport TOKIO_WORKER_THREADS=2\nexec '{binary}' \"$@\"\n");
+    let text = format!("#!/bin/sh\nulimit -d {kib}\nexec '{binary}' \"$@\"\n");
     let script = cluster.scratch().write(&format!("{}-{mib}", queen.name()), &text);
     std::fs::set_permissions(&script, std::fs::Permissions::from_mode(0o700)).expect("it is ours");
     queen.kill();
@@ -40,6 +39,24 @@ fn small_queens_survive_many_clients_that_do_not_read_their_large_responses() {
     drop(stalled);
     assert!(wait_until("room", GRAPH_TIMEOUT, || cluster.get(path)?.ok())["results"][129].is_object());
     assert!(cluster.queens().iter().all(|queen| queen.runs()));
+}
+
+#[test]
+#[ignore = "needs a gigabyte of memory"]
+fn a_small_queen_opens_a_sled_log_that_exceeds_its_memory() {
+    let settings = "storage.engine = 'sled'\nstorage.snapshot_floor = '1GiB'";
+    let cluster = Cluster::spec().exclusive().foragers(0).queen_settings(settings).start();
+    let text = json!("x".repeat(450_000));
+    for number in 0..500 {
+        let id = format!("g{number}");
+        cluster.submit(&single(&id, "echo", &text));
+        cluster.request(|http| http.post(&format!("/v1/graphs/{id}/cancel"), "")).expect("there is a leader");
+        cluster.request(|http| http.delete(&format!("/v1/graphs/{id}"))).expect("there is a leader");
+    }
+    let queen = cluster.followers()[0];
+    restart_with_memory(&cluster, queen, 200);
+    cluster.agrees();
+    assert!(queen.runs(), "{}", queen.log());
 }
 
 #[test]

@@ -9,15 +9,20 @@ use crate::error::{Damage, Item, StorageError};
 use crate::sled_engine::store::engine_error;
 use crate::sled_engine::value::{self, PieceHead};
 
+/// sled evicts from each of its 256 cache shards only after 64 accesses, and an iterator accesses a page once. A scan
+/// would thus keep 16,384 pages in memory. One more access per this many bytes limits that to a few hundred.
+const BYTES_PER_ACCESS: usize = 512;
+
 /// An iterator over the records in a key range. It must not be used after an error.
-pub(super) struct Records {
+pub(super) struct Records<'t> {
+    tree: &'t sled::Tree,
     pieces: sled::Iter,
     folder: PathBuf,
 }
 
-impl Records {
-    pub(super) fn new(pieces: sled::Iter, folder: PathBuf) -> Self {
-        Self { pieces, folder }
+impl<'t> Records<'t> {
+    pub(super) fn new(tree: &'t sled::Tree, pieces: sled::Iter, folder: PathBuf) -> Self {
+        Self { tree, pieces, folder }
     }
 
     fn record(&mut self, key: &[u8], first: &[u8]) -> Result<Record, StorageError> {
@@ -53,7 +58,11 @@ impl Records {
     }
 
     fn next_piece(&mut self) -> Option<Result<(sled::IVec, sled::IVec), StorageError>> {
-        Some(self.pieces.next()?.map_err(|error| engine_error(&self.folder, error)))
+        let piece = self.pieces.next()?.and_then(|(key, value)| {
+            (0..value.len() / BYTES_PER_ACCESS).try_for_each(|_| self.tree.contains_key(&key).map(drop))?;
+            Ok((key, value))
+        });
+        Some(piece.map_err(|error| engine_error(&self.folder, error)))
     }
 
     fn malformed(&self, index: u64) -> StorageError {
@@ -61,7 +70,7 @@ impl Records {
     }
 }
 
-impl Iterator for Records {
+impl Iterator for Records<'_> {
     type Item = Result<Record, StorageError>;
 
     fn next(&mut self) -> Option<Self::Item> {

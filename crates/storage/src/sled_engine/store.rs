@@ -177,7 +177,7 @@ impl SledStore {
     }
 
     fn records_of(&self, pieces: sled::Iter) -> impl Iterator<Item = Result<Record, StorageError>> {
-        let mut records = Records::new(pieces, self.folder.clone());
+        let mut records = Records::new(&self.db, pieces, self.folder.clone());
         std::iter::from_fn(move || self.guarded(|| records.next().transpose()).transpose())
     }
 }

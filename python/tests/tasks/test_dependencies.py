@@ -1,6 +1,7 @@
 """Installations with the real uv, from a wheel that the test writes."""
 
 import os
+import shutil
 import sys
 import sysconfig
 import zipfile
@@ -93,6 +94,15 @@ def test_after_a_killed_installation_concurrent_workers_install_once(project, tm
     with worker(bundle) as one, worker(bundle) as two, worker(bundle) as three:
         assert [call("main:version") for call in (one, two, three)] == [{"result": 1}] * 3
     assert capfd.readouterr().err.count("installing dependencies") == 1
+
+
+def test_an_environment_outlives_the_downloads_even_if_uv_is_told_to_use_symbolic_links(project, tmp_path):
+    project("leaf")
+    python("main.py", "save")
+    for _ in range(2):
+        with worker(tmp_path / "g.files", UV_LINK_MODE="symlink") as call:
+            assert call("main:version") == {"result": 1}
+        shutil.rmtree(tmp_path / "cache", ignore_errors=True)
 
 
 def test_a_forager_without_uv_or_permission_names_what_it_lacks(project, tmp_path):

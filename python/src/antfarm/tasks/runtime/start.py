@@ -94,6 +94,8 @@ def create_environment(environment: str, install: dict[str, Any], lock: int) -> 
     file = install["file"]
     fill = ["sync", "--active", "--script", file] if file.endswith(".py") else ["pip", "install", "-r", file]
     variables = {"UV_CACHE_DIR": os.path.join(os.path.dirname(environment), "uv-cache"), **uv_variables(install)}
+    if variables.get("UV_LINK_MODE") not in ("clone", "copy"):
+        variables["UV_LINK_MODE"] = "hardlink"  # Symbolic links would break when a full disk empties uv's cache.
     for command in (
         ["uv", "venv", "--quiet", "--no-project", "--python", install["python"], environment],
         ["uv", *fill, "--python", environment],

@@ -2,11 +2,11 @@
 
 pub(crate) mod bad_data;
 pub(crate) mod data_dir;
-pub(crate) mod huge_pages;
 pub(crate) mod log;
 pub(crate) mod log_fields;
 mod log_priority;
 pub(crate) mod lost_disk;
+pub(crate) mod memory;
 pub(crate) mod notify;
 pub(crate) mod pid_1;
 pub(crate) mod process_fault;

@@ -16,7 +16,7 @@ use clap::{Args, Subcommand};
 use tokio::signal::unix::{SignalKind, signal};
 
 use crate::daemon::{self, DaemonArgs, Orphaned};
-use crate::daemon::{bad_data, data_dir, huge_pages, lost_disk, notify, process_fault, process_name};
+use crate::daemon::{bad_data, data_dir, lost_disk, memory, notify, process_fault, process_name};
 use crate::exit::Exit;
 use crate::interrupts::Interrupts;
 
@@ -60,7 +60,7 @@ struct Run {
 impl Queen {
     pub(crate) fn run(&self) -> anyhow::Result<Exit> {
         let Command::Run(run) = &self.command;
-        huge_pages::enable();
+        memory::tune_allocator();
         process_name::restore();
         run.daemon.log.run(|| {
             let (mut config, options) = run.config().map_err(daemon::restartable)?;
@@ -70,7 +70,7 @@ impl Queen {
             config.limits.connections = cap_connections(config.limits.connections);
             explain_panics();
             let orphaned = run.daemon.orphaned();
-            daemon::block_on(serve(run, config, options, orphaned))
+            antfarm_cli_support::runtime::block_on_with(memory::runtime(), serve(run, config, options, orphaned))
         })
     }
 }

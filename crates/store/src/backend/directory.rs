@@ -23,6 +23,11 @@ use crate::pool::Pool;
 /// A call into a hung file system keeps its thread even after a timeout, so their number is bounded.
 const MAX_REQUESTS: usize = 32;
 
+/// A small process makes one request at a time per this much memory, because each has a thread and a buffer.
+const MEMORY_PER_REQUEST: u64 = 64 << 20;
+
+const MIN_REQUESTS: usize = 4;
+
 const REQUEST_TIMEOUT: Duration = Duration::from_mins(2);
 
 /// The bits that a new directory inherits from the root. The sticky bit would stop a queen from deleting a forager's files.
@@ -42,7 +47,9 @@ pub(crate) struct DirectoryBackend {
 
 impl DirectoryBackend {
     pub(crate) fn new(root: &Path, env: Env) -> Self {
-        Self { root: root.into(), env, requests: Arc::new(Semaphore::new(MAX_REQUESTS)) }
+        let affordable = env.memory_limit().and_then(|bytes| usize::try_from(bytes / MEMORY_PER_REQUEST).ok());
+        let requests = affordable.unwrap_or(MAX_REQUESTS).clamp(MIN_REQUESTS, MAX_REQUESTS);
+        Self { root: root.into(), env, requests: Arc::new(Semaphore::new(requests)) }
     }
 
     /// Runs a request as a task of its own, which keeps its permit until the file system returns.

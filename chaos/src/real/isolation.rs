@@ -45,6 +45,9 @@ pub(crate) struct IsolationArguments {
     /// Each queen's `RLIMIT_DATA`. The queens derive `limits.state_bytes` from it, and the jobs grow with that.
     #[arg(long, default_value_t = 384)]
     memory_mib: u32,
+    /// The queens' log engine.
+    #[arg(long, default_value = "segments", value_parser = ["segments", "sled"])]
+    engine: String,
     /// How long a small graph, a cancellation, a deletion or a queen's restart may take.
     #[arg(long, default_value_t = 60)]
     timeout_seconds: u32,

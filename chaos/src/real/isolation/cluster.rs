@@ -70,9 +70,10 @@ impl Cluster {
         let member = |id| format!("{{ id = {id}, http = '{}', raft = '{}' }}", ports.http(id), ports.raft(id));
         // A small graph must stay readable for as long as its client waits for it.
         let shared = format!(
-            "initial_members = [{}]\nretention.archive = '{}s'\n{QUEEN_SETTINGS}",
+            "initial_members = [{}]\nretention.archive = '{}s'\nstorage.engine = '{}'\n{QUEEN_SETTINGS}",
             QUEENS.map(member).join(", "),
             arguments.timeout_seconds,
+            arguments.engine,
         );
         let urls = QUEENS.map(|id| Http::at(ports.http(id)).url());
         let forager =

@@ -39,7 +39,10 @@ impl<'a> Job<'a> {
     pub(super) fn submit(&self, size: Size) -> anyhow::Result<Admission> {
         let (body, mut reason) = (self.document(size).to_string(), String::new());
         for _ in 0..SUBMISSIONS {
-            let http = self.supervisor.cluster.http();
+            let http = self.supervisor.retry("a queen that listens", || {
+                let http = self.supervisor.cluster.http();
+                http.get("/healthz").map(|_| http)
+            })?;
             let answer = match self.kind.route {
                 Route::Graph => http.post("/v1/graphs", &body),
                 Route::Batch => http.post("/v1/batches", &body),

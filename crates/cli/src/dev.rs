@@ -12,7 +12,6 @@ mod leader;
 mod outputs;
 mod resources;
 mod scheduling;
-mod stalled;
 mod starts;
 
 use std::path::{Path, PathBuf};

@@ -4,5 +4,6 @@ pub(crate) mod excerpt;
 pub(crate) mod hints;
 pub(crate) mod outcome;
 pub(crate) mod resources;
+pub(crate) mod stalled;
 pub(crate) mod watch;
 pub(crate) mod words;

@@ -15,7 +15,7 @@ use std::time::Duration;
 
 use antfarm_api::views::Resources;
 use antfarm_env::Env;
-use antfarm_model::{GraphNo, Limits, MemberId, Name};
+use antfarm_model::{GraphNo, Limits, LogIndex, MemberId, Name};
 use antfarm_replication::Replica;
 use antfarm_scheduler::{GraphPhase, GraphRecord, Growth, Room, State};
 
@@ -50,6 +50,16 @@ pub(crate) struct Capacity {
 pub(crate) struct Reservation {
     capacity: Capacity,
     demand: Demand,
+}
+
+/// A state that exceeds every member's limit.
+pub(crate) struct Overflow {
+    pub(crate) index: LogIndex,
+    pub(crate) room: Room,
+    /// The part of the state that no graph owns.
+    pub(crate) unowned_bytes: u64,
+    /// The part that retention will free.
+    pub(crate) ended_bytes: u64,
 }
 
 impl Capacity {
@@ -151,11 +161,12 @@ impl Capacity {
         ))
     }
 
-    /// If the state exceeds every member's limit: the measured room, and the part of the state that no graph owns.
-    pub(crate) fn overflow(&self) -> Option<(Room, u64)> {
+    /// The last measurement, if the state exceeds every member's limit.
+    pub(crate) fn overflow(&self) -> Option<Overflow> {
         let limit = self.highest_limit()?;
-        let Measurement { state_bytes: used, graph_bytes, .. } = self.accounting().measured;
-        (used > limit).then_some((Room { limit, used, attempt_bytes: 0, attempts: 0 }, used - graph_bytes))
+        let Measurement { index, state_bytes: used, graph_bytes, ended_bytes, .. } = self.accounting().measured;
+        let room = Room { limit, used, attempt_bytes: 0, attempts: 0 };
+        (used > limit).then_some(Overflow { index, room, unowned_bytes: used - graph_bytes, ended_bytes })
     }
 
     /// The graphs that are not small, with their sizes, the largest last, if the state is nearly full.

@@ -32,6 +32,25 @@ fn the_state_size_limit_shrinks_when_a_memory_limit_is_set_on_a_running_queen() 
     assert!(refused.stderr.contains("limits.state_bytes"), "{}", refused.stderr);
 }
 
+#[test]
+fn a_client_that_waits_for_a_held_graph_is_told_why() {
+    let cluster = Cluster::spec().foragers(1).slots(4).queen_settings("limits.state_bytes = '4MiB'").start();
+    let large = |id: &str, count: u32| {
+        let args = json!([{"$item": ""}, "x".repeat(60_000)]);
+        json!({"id": id, "nodes": {"a": {"tool": "echo", "for_each": Vec::from_iter(0..count), "args": args}}})
+    };
+    cluster.submit(&large("filler", 50));
+    cluster.wait_for_success("filler", GRAPH_TIMEOUT);
+    cluster.submit(&large("held", 30));
+    let waiting = cluster.command(&["graph", "wait", "held"]).within(2 * GRAPH_TIMEOUT).start();
+    wait_until("the warning", GRAPH_TIMEOUT, || {
+        ensure!(waiting.stderr().contains("is on hold"), "{}", waiting.stderr());
+        Ok(())
+    });
+    let _ = cluster.antfarm(&["graph", "delete", "filler"]).exits(0);
+    let _ = waiting.finish().exits(0);
+}
+
 /// The state shares equal results, but the archive stores 360 MB for them.
 #[test]
 #[ignore = "needs prlimit"]

@@ -10,13 +10,13 @@ use serde_json::{Value, json};
 
 use super::failover::Failover;
 use super::outputs::Outputs;
-use super::stalled;
 use crate::console::Console;
 use crate::escape;
 use crate::exit::{Exit, Stop};
 use crate::input::graph_file::Submission;
 use crate::input::tools_file::Tool;
 use crate::output::outcome::{self, Finished};
+use crate::output::stalled;
 use crate::output::watch;
 use crate::output::words::count;
 use crate::pages;
@@ -133,7 +133,7 @@ async fn summarize(
     for (submission, submitted) in submissions.iter().zip(submitted) {
         let finished = tokio::select! {
             finished = watch::until_ended(client.watch_submitted(submitted), client, console) => finished?,
-            never = Box::pin(stalled::warn(client, submission.graph.id.as_str(), console)) => match never {},
+            never = Box::pin(stalled::warn_of_missing_forager(client, submission.graph.id.as_str(), console)) => match never {},
         };
         let summary = Summary {
             attempts: attempts(client, &finished.graph).await?,

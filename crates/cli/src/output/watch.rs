@@ -9,11 +9,20 @@ use tokio::time::{Instant, sleep_until};
 
 use crate::console::Console;
 use crate::output::outcome::{self, Finished};
-use crate::output::words;
+use crate::output::{stalled, words};
 
 /// Waits until a graph ends. An election only delays the wait.
 pub(crate) async fn until_ended(watch: GraphWatch, client: &Client, console: &Console) -> anyhow::Result<Finished> {
-    let graph = watch_updates(watch, console, true, |_, _| Ok(())).await?;
+    let id = watch.graph().id.clone();
+    let (counts, seen) = tokio::sync::watch::channel(watch.graph().nodes);
+    let updates = watch_updates(watch, console, true, |watch, _| {
+        counts.send_replace(watch.graph().nodes);
+        Ok(())
+    });
+    let graph = tokio::select! {
+        graph = Box::pin(updates) => graph?,
+        never = Box::pin(stalled::warn_of_holds(client, &id, seen, console)) => match never {},
+    };
     Ok(finished(graph, client, console).await)
 }
 

@@ -166,7 +166,7 @@ fn slow_disk(observed: &Observations) -> Option<Alarm> {
 fn forager_quarantined(observed: &Observations) -> Option<Alarm> {
     let (count, first) = observed.work.quarantined.as_ref()?;
     let others = if *count > 1 { format!(" ({count} foragers have a quarantine)") } else { String::new() };
-    let message = format!("forager {first}{others}; remove the cause, then run `antfarm forager undrain`");
+    let message = format!("forager {first}{others}; remove the cause, then run `antfarm forager undrain NAME`");
     Some(warning(AlarmName::ForagerQuarantined, None, message))
 }
 

@@ -88,8 +88,13 @@ fn quarantined(state: &State) -> Option<(usize, String)> {
         if penalties.quarantined_until.is_some() {
             return Some(format!("{name} gets no work, because it keeps rejecting it"));
         }
-        let tool = penalties.quarantined_tools().find_map(|tool| Some(state.tool_name(tool)?.as_str()));
-        let work = tool.or(penalties.quarantined_commands().next().map(|_| "one command"))?;
+        let tool = penalties.quarantined_tools().find_map(|tool| Some(state.tool_name(tool)?.to_string()));
+        let command =
+            penalties.quarantined_commands().next().map(|record| match state.graph(record.last_failed().graph) {
+                Some(graph) => format!("a command of graph {}", graph.shape().graph().id),
+                None => "one command".to_owned(),
+            });
+        let work = tool.or(command)?;
         Some(format!("{name} gets no work for {work}, which keeps failing there"))
     });
     all.next().map(|first| (1 + all.count(), first))

@@ -36,6 +36,8 @@ pub(super) struct Measurement {
     pub(super) graph_bytes: u64,
     /// The graphs that are not small, with their sizes, the largest last. Empty unless the state is nearly full.
     pub(super) large: Vec<(u64, Name)>,
+    /// The part of the state that retention will free. Zero unless the state is nearly full.
+    pub(super) ended_bytes: u64,
     /// `Accounting::admitted_bytes` and the lowest limit at the start of the measurement.
     pub(super) inputs: (u64, Option<u64>),
     pub(super) started_at: Duration,
@@ -54,15 +56,17 @@ pub(super) struct Count {
 impl Measurement {
     pub(super) fn of(state: &Snapshot, index_bytes: usize, limit: Option<u64>) -> Self {
         let (state_bytes, graph_bytes) = ((state.bytes() + index_bytes) as u64, state.graph_bytes() as u64);
-        let mut large = Vec::new();
+        let (mut large, mut ended_bytes) = (Vec::new(), 0);
         if let Some(limit) = limit.filter(|limit| state_bytes > limit - limit / 4) {
             let all = state.graphs().map(|graph| (graph.bytes() as u64, &graph.shape().graph().id));
             large.extend(
                 all.filter(|(bytes, _)| *bytes > Room::small_bytes(limit)).map(|(bytes, id)| (bytes, id.clone())),
             );
             large.sort_unstable();
+            let ended = state.graphs().filter(|graph| graph.finished_at.is_some() || graph.stopped_by.is_some());
+            ended_bytes = ended.map(|graph| graph.bytes() as u64).sum();
         }
-        Self { index: state.position().index, state_bytes, graph_bytes, large, ..Self::default() }
+        Self { index: state.position().index, state_bytes, graph_bytes, large, ended_bytes, ..Self::default() }
     }
 }
 

@@ -2,10 +2,12 @@
 
 use std::time::Duration;
 
-use antfarm_scheduler::{GraphPhase, Rule};
+use antfarm_model::LogIndex;
+use antfarm_scheduler::{GraphPhase, Room, Rule};
 use tokio::time::sleep;
 
 use super::context::Context;
+use crate::capacity::Overflow;
 
 /// The time between two checks.
 const INTERVAL: Duration = Duration::from_secs(1);
@@ -14,22 +16,32 @@ const INTERVAL: Duration = Duration::from_secs(1);
 const FIRST_DELAY: Duration = Duration::from_secs(5);
 
 pub(super) async fn run(context: Context) {
-    let shared = &context.shared;
+    let (shared, mut last_failure) = (&context.shared, LogIndex(0));
     sleep(FIRST_DELAY).await;
     loop {
         sleep(INTERVAL).await;
-        let Some((room, unowned)) = shared.capacity.overflow() else { continue };
-        for (_, id) in shared.capacity.large_graphs() {
+        let Some(overflow) = shared.capacity.overflow().filter(|it| it.index >= last_failure) else { continue };
+        let Overflow { room, unowned_bytes, ended_bytes, .. } = overflow;
+        for (bytes, id) in shared.capacity.large_graphs().into_iter().rev() {
+            // A graph's need is extrapolated, and can be far too high while the graph is small. Such a graph waits if
+            // retention will make room for it.
+            let is_dominant = bytes > room.limit / 2;
+            let room = if is_dominant { room } else { Room { used: room.used.saturating_sub(ended_bytes), ..room } };
             let graph = context.read(|state| {
-                let graph = state.graph_named(id.as_str()).filter(|graph| graph.phase == GraphPhase::Running)?;
+                let graph = state.graph_named(id.as_str()).filter(|graph| graph.finished_at.is_none())?;
                 state.shared_graph(graph.no).filter(|_| state.follows(Rule::MemoryBudget))
             });
-            if let Some(graph) = graph
-                && let Some(command) = shared.env.blocking(move || room.failure(&graph, unowned)).await
+            let Some(graph) = graph else { continue };
+            if graph.phase != GraphPhase::Running {
+                break; // the room of a paused graph is for its operator to free
+            }
+            if let Some(command) = shared.env.blocking(move || room.failure(&graph, unowned_bytes)).await
                 && matches!(shared.proposal_queue.propose(vec![command]).await.as_deref(), Ok([Ok(_)]))
             {
                 tracing::warn!(graph = %id, "the graph cannot fit within limits.state_bytes; failing it");
                 shared.metrics.graph_outgrown();
+                last_failure = context.read(|state| state.applied().index);
+                break; // its room may be enough for the others
             }
         }
     }

@@ -203,11 +203,15 @@ async fn an_unfit_queen_leads_while_the_others_are_worse_and_explain_names_its_f
 async fn a_foragers_full_disk_shows_in_its_status_and_raises_an_alarm_until_it_has_room() {
     let cluster = Cluster::of(1, &LONG_LEASE).await;
     let mut forager = Forager::connect_at_level(&cluster, 1, ProtocolLevel::V4).await;
-    forager.send(hello("f")).await;
+    forager.send(Hello { draining: true, ..hello("f") }).await;
     let is_shown = async || cluster.client().forager_status("f").await.expect("it has registered").disk_full;
     forager.send_extension(&Extension::Disk(DiskReport { full: true })).await;
     let alarm = wait_until_raised(&cluster, 1, AlarmName::ForagerDiskFull, None).await;
     assert!(alarm.message.starts_with("forager f ") && is_shown().await, "{alarm:?}");
+    cluster.submit("g").await;
+    let change = cluster.client().explain("g", "a").await.expect("the node exists").change;
+    assert_eq!(change.as_deref(), Some("free space on the disk of f, which then takes work again"));
+    cluster.client().cancel("g").await.expect("it runs");
     forager.send_extension(&Extension::Disk(DiskReport { full: false })).await;
     wait_until_cleared(&cluster, 1).await;
     assert!(!is_shown().await);

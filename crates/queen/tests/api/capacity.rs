@@ -146,6 +146,8 @@ async fn a_graph_whose_oversized_sub_graphs_fill_the_state_with_failures_fails_a
     submit(&cluster, "g", json!({"o": {"array": {"count": 15_000}, "graph": child}})).await.expect("it fits");
     let client = cluster.client();
     wait_for(async || client.graph("g").await.ok().filter(|it| it.state == "failed")).await;
+    let troubles = client.graph("g").await.expect("it exists").troubles;
+    assert!(troubles[4].reason.as_ref().is_some_and(|why| why.starts_with("the graph needs about")), "{troubles:?}");
     assert_eq!(client.explain("g", "o[14999]").await.expect("it exists").state, "skipped");
     submit(&cluster, "other", nodes(10)).await.expect("there is still room");
 }
@@ -192,6 +194,33 @@ async fn large_results_fail_only_their_own_graph_which_continues_under_a_higher_
     let retry = send(&cluster, 1, Request::post("/v1/graphs/large/retry"), "{}").await;
     assert!(retry.status().is_success(), "{retry:?}");
     assert_eq!(assignments(&mut forager).await.len(), 100 - done);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_graph_whose_first_results_are_its_largest_waits_for_the_room_of_a_finished_graph() {
+    let settings = [("limits.state_bytes", "4MiB"), ("lease.ttl", "10m"), ("lease.heartbeat", "200s")];
+    let cluster = Cluster::of(1, &settings).await;
+    submit(&cluster, "filler", nodes(3_600)).await.expect("it fits");
+    cluster.client().cancel("filler").await.expect("it runs");
+    let (mut forager, _) = Forager::registered(&cluster, Hello { slots: 4, ..hello("f") }).await;
+    submit(&cluster, "skewed", json!({"a": {"tool": "echo", "array": {"count": 100}}})).await.expect("it fits");
+    let mut work = async || {
+        while let open = assignments(&mut forager).await
+            && !open.is_empty()
+        {
+            for attempt in open {
+                succeed(&mut forager, attempt, if attempt.index < 20 { 60_000 } else { 1 }).await;
+            }
+        }
+    };
+    work().await;
+    sleep(20 * POLL_INTERVAL).await;
+    let client = cluster.client();
+    assert_eq!(client.explain("skewed", "a").await.expect("it exists").reason(), Reason::OutOfCapacity);
+    client.delete_graph("filler").await.expect("it has ended");
+    sleep(2 * POLL_INTERVAL).await;
+    work().await;
+    assert_eq!(client.graph("skewed").await.expect("it exists").state, "succeeded");
 }
 
 #[tokio::test(start_paused = true)]

@@ -340,6 +340,16 @@ impl GraphSnapshot {
                 NEEDS_ATTENTION.contains(&one.state) && self.excuse(*node_ref, one.state).is_none()
             });
             view.troubles = troubles.take(MAX_LISTED).map(|(node_ref, one)| self.trouble(node_ref, one)).collect();
+            // The failure that ended the graph must not be hidden behind others.
+            if let Some(id) = self.graph.stopped_by.filter(|_| view.troubles.len() == MAX_LISTED)
+                && let Some(one) =
+                    self.graph.instance(id.node, id.index).filter(|it| NEEDS_ATTENTION.contains(&it.state))
+            {
+                let cause = self.trouble(NodeRef { node: id.node, index: Some(id.index) }, one);
+                if view.troubles.iter().all(|trouble| trouble.id != cause.id) {
+                    view.troubles[MAX_LISTED - 1] = cause;
+                }
+            }
         }
         view
     }

@@ -97,6 +97,7 @@ pub(crate) async fn show(
         view.explanation += MASKED;
         view.change = Some(AVOID_MASKING.to_owned());
     }
+    explain_full_disk(&api, &explained.reason, &mut view);
     explain_shortage(&api, instance, state, &mut view);
     let leader = api.shared.config.id;
     if let Some(flaw) = api.shared.replica.health().flaws(leader).first().filter(|_| !state.is_final()) {
@@ -108,6 +109,17 @@ pub(crate) async fn show(
         view.change = view.change.map(|_| ARCHIVED.to_owned());
     }
     Ok(Json(view))
+}
+
+/// The state knows a forager with a full disk only as draining, which `forager undrain` would not change.
+fn explain_full_disk(api: &Api, reason: &antfarm_scheduler::Reason, view: &mut ExplanationView) {
+    let full = api.shared.sessions.presence.full_disks();
+    let mut obstacles = reason.obstacles().into_iter();
+    if let Some((name, _)) = obstacles.find(|(name, obstacle)| *obstacle == Obstacle::Draining && full.contains(*name))
+    {
+        view.explanation = format!("{}; the disk of {name} is full", view.explanation);
+        view.change = Some(format!("free space on the disk of {name}, which then takes work again"));
+    }
 }
 
 /// Replaces the reason if the instance waits for memory or disk on the queens.

@@ -37,7 +37,7 @@ fn small_queens_survive_many_clients_that_do_not_read_their_large_responses() {
         stream.read_exact(&mut [0]).expect("the queen responds");
     }
     drop(stalled);
-    assert!(wait_until("room", GRAPH_TIMEOUT, || cluster.get(path)?.ok())["results"][129].is_object());
+    assert!(wait_until("room", GRAPH_TIMEOUT, || cluster.get(path)?.ok())["results"][20].is_object());
     assert!(cluster.queens().iter().all(|queen| queen.runs()));
 }
 

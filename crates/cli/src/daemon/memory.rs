@@ -21,18 +21,21 @@ const SETTINGS: &str = "_RJEM_MALLOC_CONF";
 /// arena would cause contention.
 const HUGE_PAGES: &str = "thp:always,narenas:2";
 
-/// One arena, so that any allocation can reuse any freed range. Unused ranges are unmapped within a second.
-const COMPACT: &str = "narenas:1,oversize_threshold:0,retain:false,dirty_decay_ms:1000";
+/// One arena, so that any thread can reuse a freed range. Ranges of 1 MiB are unmapped at once, and others within a second.
+const COMPACT: &str = "narenas:1,oversize_threshold:1048576,retain:false,dirty_decay_ms:1000";
 
 /// Above this limit, stacks and unused ranges are a small part of it.
 const LOW_LIMIT_BYTES: u64 = 4 << 30;
 
-/// A stack takes 2 MiB, so these allow 1/64 of a low limit for the workers and 1/8 for the blocking threads.
+/// A stack takes 2 MiB, so these allow 1/64 of a low limit for the workers and 1/16 for the blocking threads.
 const BYTES_PER_WORKER: u64 = 128 << 20;
-const BYTES_PER_BLOCKING_THREAD: u64 = 16 << 20;
+const BYTES_PER_BLOCKING_THREAD: u64 = 32 << 20;
 
-/// More than two hung stores can keep.
-const MIN_BLOCKING_THREADS: usize = 16;
+/// Added to the blocking threads, because two hung stores can keep all the others.
+const SPARE_BLOCKING_THREADS: usize = 2;
+
+/// The store's least number of requests, for each of the two.
+const MIN_BLOCKING_THREADS: usize = 8;
 
 /// Re-executes this process with the allocator's settings, keeping its pid and arguments. Does nothing if
 /// `_RJEM_MALLOC_CONF` is already set.
@@ -53,7 +56,8 @@ pub(crate) fn runtime() -> Builder {
         let count = |bytes| usize::try_from(limit / bytes).unwrap_or(usize::MAX);
         let cores = std::thread::available_parallelism().map_or(1, usize::from);
         builder.worker_threads(cores.min(count(BYTES_PER_WORKER).max(2)));
-        builder.max_blocking_threads(count(BYTES_PER_BLOCKING_THREAD).max(MIN_BLOCKING_THREADS));
+        builder
+            .max_blocking_threads(count(BYTES_PER_BLOCKING_THREAD).max(MIN_BLOCKING_THREADS) + SPARE_BLOCKING_THREADS);
     }
     builder
 }

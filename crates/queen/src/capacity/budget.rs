@@ -66,6 +66,10 @@ impl Share {
         let _ = self.pool.waiting.subscribe().wait_for(|count| *count > 0).await; // `self` keeps the channel open
     }
 
+    pub(crate) const fn bytes(&self) -> u64 {
+        self.bytes
+    }
+
     /// The bytes that are taken.
     pub(crate) fn taken_bytes(&self) -> u64 {
         let taken = u64::from(FRACTIONS) - self.pool.free.available_permits() as u64;

@@ -86,21 +86,21 @@ fn spare(memory_bytes: u64) -> u64 {
     memory_bytes.saturating_sub(BASE_BYTES).max(memory_bytes / 4)
 }
 
-/// Large operations share half the spare memory, which is twice the default limit of the state.
+/// Large operations share as much as the state gets by default. One that runs alone may take twice that.
 pub(super) fn operation_bytes(memory_bytes: Option<u64>) -> u64 {
-    spare(memory_bytes.unwrap_or(ASSUMED_BYTES)) / 2
+    default_state_limit(memory_bytes.unwrap_or(ASSUMED_BYTES))
 }
 
 pub(super) fn response_bytes(memory_bytes: Option<u64>) -> u64 {
     memory_bytes.unwrap_or(ASSUMED_BYTES) / 16
 }
 
-/// The memory that parsing a document takes, unless that exceeds the share of large operations. The state's size is
+/// The memory that parsing a document takes, unless that exceeds half the spare memory. The state's size is
 /// deliberately ignored, so that an accepted document can always be resubmitted.
 pub(super) fn parse_bytes(document: &[u8], memory_bytes: Option<u64>) -> Option<u64> {
     let values = document.iter().filter(|byte| matches!(byte, b',' | b':' | b'[' | b'{' | b'\n')).count();
     let bytes = 4 * document.len() as u64 + VALUE_BYTES * values as u64;
-    (memory_bytes.is_none() || bytes <= operation_bytes(memory_bytes)).then_some(bytes)
+    memory_bytes.is_none_or(|memory| bytes <= spare(memory) / 2).then_some(bytes)
 }
 
 /// The memory of a graph that was read from the archive. The stored form is more compact, except for equal results.

@@ -18,7 +18,7 @@ use crate::sessions::Transfer;
 const MAX_BYTES: usize = 128 << 20;
 
 /// The memory divided by this replaces `MAX_BYTES`, if that is less.
-const SHARE_OF_MEMORY: u64 = 16;
+const SHARE_OF_MEMORY: u64 = 32;
 
 /// Queen and forager release arguments that no assignment has used for this long.
 const MAX_IDLE: Span = Span(10_000);

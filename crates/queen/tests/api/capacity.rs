@@ -198,7 +198,7 @@ async fn large_results_fail_only_their_own_graph_which_continues_under_a_higher_
 
 #[tokio::test(start_paused = true)]
 async fn a_graph_whose_first_results_are_its_largest_waits_for_the_room_of_a_finished_graph() {
-    let settings = [("limits.state_bytes", "4MiB"), ("lease.ttl", "10m"), ("lease.heartbeat", "200s")];
+    let settings = [("limits.state_bytes", "4MiB"), ("lease.ttl", "10m"), ("lease.heartbeat", "1m")];
     let cluster = Cluster::of(1, &settings).await;
     submit(&cluster, "filler", nodes(3_600)).await.expect("it fits");
     cluster.client().cancel("filler").await.expect("it runs");

@@ -44,7 +44,7 @@ async fn large_reads_and_expanding_graphs_wait_while_a_slow_reader_holds_the_bud
 #[tokio::test(start_paused = true)]
 async fn a_large_document_waits_for_the_memory_of_a_backup_and_a_small_one_does_not() {
     let mut cluster = Cluster::of(1, &[("limits.state_bytes", "64MiB")]).await;
-    cluster.clocks.memory_bytes = Some(32 << 20); // 4 MiB for large operations
+    cluster.clocks.memory_bytes = Some(64 << 20); // 4 MiB for large operations
     cluster.restart_with(1, |_| ()).await;
     let graph =
         |id: u32| json!({"id": format!("g{id}"), "nodes": {"a": {"tool": "echo", "args": "x".repeat(400_000)}}});

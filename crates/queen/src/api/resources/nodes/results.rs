@@ -16,6 +16,9 @@ use crate::api::resources::graphs::snapshot::{GraphSnapshot, NodeRef};
 /// Maximum total size of the results in a page or an array's list. The first result of a page may exceed it.
 const MAX_BYTES: usize = 8 << 20;
 
+/// A small queen makes its pages small enough for this many to fit into the memory for responses.
+const PAGES_PER_SHARE: u64 = 16;
+
 /// Returns a result unchanged. For a whole array node, returns a list of the results in index order, with
 /// `null` for a filtered item or a tolerated failure.
 pub(crate) async fn show(api: Api, Path((id, node)): Path<(String, String)>, _: NoQuery) -> Result<Response, Problem> {
@@ -38,20 +41,25 @@ fn result(snapshot: &GraphSnapshot, node_ref: NodeRef) -> Result<String, Problem
     if let Some(index) = node_ref.index {
         return one(index).map(ToString::to_string);
     }
-    let count = snapshot.graph.instance_count(node_ref.node);
-    let mut list = String::from("[");
-    for index in 0..count {
-        if index > 0 {
-            list.push(',');
-        }
+    let items = (0..snapshot.graph.instance_count(node_ref.node)).map(|index| {
         let stage = snapshot.graph.instance(node_ref.node, index).map(antfarm_scheduler::Instance::stage);
-        list.push_str(if matches!(stage, Some(Stage::Filtered | Stage::Tolerated)) { "null" } else { one(index)? });
-        if list.len() > MAX_BYTES {
+        if matches!(stage, Some(Stage::Filtered | Stage::Tolerated)) { Ok("null") } else { one(index).map(|it| &**it) }
+    });
+    // The list is measured first, because a growing buffer would take up to three times its size.
+    let mut bytes = 0;
+    for item in items.clone() {
+        bytes += 1 + item?.len();
+        if bytes > MAX_BYTES {
             let limit = MAX_BYTES >> 20;
             return Err(Problem::bad_request(format!(
                 "the list is larger than {limit} MiB: request single instances, or page through the graph's results"
             )));
         }
+    }
+    let mut list = String::with_capacity(bytes + "[]".len());
+    list.push('[');
+    for (index, item) in items.enumerate() {
+        list.extend([if index > 0 { "," } else { "" }, item?]);
     }
     list.push(']');
     Ok(list)
@@ -70,11 +78,13 @@ pub(crate) async fn list(
     let snapshot = api.find_graph(&id).await?;
     let after = page.after.as_deref().map(|after| snapshot.instance_id(after)).transpose()?;
     let after = after.map(|after| NodeRef { node: after.node, index: Some(after.index) });
+    let affordable = usize::try_from(api.shared.capacity.responses().bytes() / PAGES_PER_SHARE);
+    let max_bytes = affordable.unwrap_or(MAX_BYTES).min(MAX_BYTES);
     let answer = api.build_view(snapshot, move |snapshot| {
         let (mut results, mut bytes, mut next) = (Vec::<ResultView>::new(), 0, None);
         for (node_ref, instance) in snapshot.instances_after(snapshot.all_nodes(), after) {
             let Some(result) = instance.result() else { continue };
-            if results.len() == limit || (bytes > 0 && bytes + result.len() > MAX_BYTES) {
+            if results.len() == limit || (bytes > 0 && bytes + result.len() > max_bytes) {
                 next = results.last().map(|last| last.id.clone());
                 break;
             }

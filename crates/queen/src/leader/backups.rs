@@ -46,6 +46,9 @@ const CONFIRM_TIMEOUT: Duration = Duration::from_secs(5);
 /// The compressed backup shares the memory with two copies of the state.
 const SHARE_OF_MEMORY: u64 = 3;
 
+/// How long a backup waits for memory. Later large requests wait behind it.
+const ROOM_TIMEOUT: Duration = Duration::from_secs(10);
+
 const READ_BACK_BYTES: usize = 8 << 20;
 
 /// A handle to the task. Dropping it stops the task.
@@ -63,6 +66,8 @@ enum Failure {
     ReadBack,
     #[error("the compressed backup exceeds a third of the leader's memory; delete graphs, or add memory")]
     TooLarge,
+    #[error("large requests, such as downloads of backups, take the leader's working memory")]
+    NoRoom,
     #[error("the backup loads as a different state")]
     Differs,
     #[error("the backup does not load: {0}")]
@@ -153,7 +158,8 @@ impl Task {
     async fn take(&self) -> Result<Option<LogIndex>, Failure> {
         self.prepare_store().await?;
         // This covers a second state, and a backup that does not compress.
-        let mut room = self.shared.capacity.operations().take(2 * self.shared.capacity.state_bytes()).await;
+        let (share, bytes) = (self.shared.capacity.operations(), 2 * self.shared.capacity.state_bytes());
+        let mut room = timeout(ROOM_TIMEOUT, share.take(bytes)).await.map_err(|_| Failure::NoRoom)?;
         let (shared, taken_at) = (&self.shared, self.now());
         let begun = shared.replica.checkpoints().at_next_backup(move |state| {
             let pending = state.backups().pending.as_ref()?;

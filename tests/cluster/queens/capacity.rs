@@ -37,7 +37,7 @@ fn a_client_that_waits_for_a_held_graph_is_told_why() {
     let cluster = Cluster::spec().foragers(1).slots(4).queen_settings("limits.state_bytes = '4MiB'").start();
     let large = |id: &str, count: u32| {
         let args = json!([{"$item": ""}, "x".repeat(60_000)]);
-        json!({"id": id, "nodes": {"a": {"tool": "echo", "for_each": Vec::from_iter(0..count), "args": args}}})
+        json!({"id": id, "nodes": {"a": {"tool": "echo", "for_each": (0..count).collect::<Value>(), "args": args}}})
     };
     cluster.submit(&large("filler", 50));
     cluster.wait_for_success("filler", GRAPH_TIMEOUT);

@@ -178,7 +178,12 @@ impl SledStore {
 
     fn records_of(&self, pieces: sled::Iter) -> impl Iterator<Item = Result<Record, StorageError>> {
         let mut records = Records::new(&self.db, pieces, self.folder.clone());
-        std::iter::from_fn(move || self.guarded(|| records.next().transpose()).transpose())
+        std::iter::from_fn(move || {
+            let record = self.guarded(|| records.next().transpose());
+            // Otherwise evicted pages are freed only every 128 records, however large those are.
+            sled::pin().flush();
+            record.transpose()
+        })
     }
 }
 

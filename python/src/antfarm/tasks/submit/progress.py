@@ -14,7 +14,7 @@ DRAW_SECONDS = 0.25
 CHECK_SECONDS = 2
 BAR_WIDTH = 20
 # The reasons for which a node waits until someone changes the cluster.
-STALLED = ("no_forager_with_", "no_forager_available", "pin_not_met")
+STALLED = ("no_forager_with_", "no_forager_available", "pin_not_met", "out_of_capacity")
 
 
 class Progress:
@@ -59,11 +59,12 @@ class Progress:
                 self.notice(node, f"{node} has an unknown outcome; see `antfarm node explain {node}`.")
         if report["state"] == "paused":
             self.notice("paused", f"{graph} is paused.")
-        is_idle = counts["ready"] and not counts["assigned"] + counts["running"]
-        if is_idle and (ready := next(self.client.nodes(graph, state="ready"), None)):
-            why = self.client.explain(graph, ready["id"])
+        if counts["assigned"] + counts["running"]:
+            return
+        if first := next(self.client.nodes(graph, state="ready" if counts["ready"] else "waiting"), None):
+            why = self.client.explain(graph, first["id"])
             if why["reason"].startswith(STALLED):
-                self.notice(why["reason"], f"{graph}/{ready['id']} waits: {why['explanation']}. {advice(why)}")
+                self.notice(why["reason"], f"{graph}/{first['id']} waits: {why['explanation']}. {advice(why)}")
 
     def notice(self, subject: str, text: str) -> None:
         if subject not in self.noticed:

@@ -1,0 +1,20 @@
+"""The notices of a run that waits."""
+
+from types import SimpleNamespace
+
+import pytest
+
+from antfarm.tasks.submit.progress import Progress
+
+
+@pytest.mark.parametrize("held", ["ready", "waiting"])
+def test_a_run_that_is_held_for_memory_says_so_once(held, capsys):
+    why = {"reason": "out_of_capacity", "explanation": "the state is full", "change": "delete graphs"}
+    client = SimpleNamespace(
+        nodes=lambda _graph, state: iter([{"id": "a"}] if state == held else []), explain=lambda *_: why
+    )
+    progress = Progress(client, is_shown=False)
+    for running, expected in [(1, ""), (0, "antfarm: g/a waits: the state is full. delete graphs\n"), (0, "")]:
+        counts = {"ready": 0, "assigned": 0, "running": running, held: 1}
+        progress.explain({"id": "g", "state": "running", "nodes": counts})
+        assert capsys.readouterr().err == expected

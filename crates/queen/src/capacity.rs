@@ -15,10 +15,11 @@ use std::time::Duration;
 
 use antfarm_api::views::Resources;
 use antfarm_env::Env;
-use antfarm_model::{GraphNo, Limits, LogIndex, MemberId, Name};
+use antfarm_model::{GraphNo, Limits, LogIndex, MemberId};
 use antfarm_replication::Replica;
 use antfarm_scheduler::{GraphPhase, GraphRecord, Growth, Room, State};
 
+pub(crate) use self::accounting::LargeGraph;
 use self::accounting::{Accounting, Count, Measurement};
 use self::budget::Pool;
 pub(crate) use self::budget::{Allotment, Share};
@@ -53,13 +54,24 @@ pub(crate) struct Reservation {
 }
 
 /// A state that exceeds every member's limit.
+#[derive(Clone, Copy)]
 pub(crate) struct Overflow {
     pub(crate) index: LogIndex,
-    pub(crate) room: Room,
+    room: Room,
     /// The part of the state that no graph owns.
     pub(crate) unowned_bytes: u64,
     /// The part that retention will free.
-    pub(crate) ended_bytes: u64,
+    ended_bytes: u64,
+}
+
+impl Overflow {
+    /// The room against which a graph is judged. A graph's need is extrapolated, and can be far too high while the graph
+    /// is small. Such a graph waits if retention of the other graphs will make room for it.
+    pub(crate) fn room_for(self, graph: &LargeGraph) -> Room {
+        let Self { room, ended_bytes, .. } = self;
+        let others = ended_bytes.saturating_sub(if graph.has_ended { graph.bytes } else { 0 });
+        if graph.bytes > room.limit / 2 { room } else { Room { used: room.used.saturating_sub(others), ..room } }
+    }
 }
 
 impl Capacity {
@@ -169,8 +181,8 @@ impl Capacity {
         (used > limit).then_some(Overflow { index, room, unowned_bytes: used - graph_bytes, ended_bytes })
     }
 
-    /// The graphs that are not small, with their sizes, the largest last, if the state is nearly full.
-    pub(crate) fn large_graphs(&self) -> Vec<(u64, Name)> {
+    /// The graphs that are not small, the largest last, if the state is nearly full.
+    pub(crate) fn large_graphs(&self) -> Vec<LargeGraph> {
         self.accounting().measured.large.clone()
     }
 
@@ -246,5 +258,22 @@ impl Drop for Reservation {
         accounting.reserved.state_bytes -= state_bytes;
         accounting.reserved.log_bytes -= log_bytes;
         accounting.admitted_bytes += state_bytes;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use antfarm_model::Name;
+
+    use super::*;
+
+    #[test]
+    fn only_a_graph_below_half_the_limit_waits_for_the_retention_of_other_graphs() {
+        let room = Room { limit: 100, used: 120, attempt_bytes: 0, attempts: 0 };
+        let overflow = Overflow { index: LogIndex(1), room, unowned_bytes: 0, ended_bytes: 45 };
+        let used = |(bytes, has_ended)| {
+            overflow.room_for(&LargeGraph { bytes, id: Name::new("g").expect("it is valid"), has_ended }).used
+        };
+        assert_eq!([(40, false), (40, true), (60, false)].map(used), [75, 115, 120]);
     }
 }

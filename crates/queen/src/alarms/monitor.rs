@@ -100,7 +100,7 @@ impl Monitor {
         observed.disk_stalled_for = shared.replica.disk_stalled_for().min(observed.disk_stalled_for + TICK);
         observed.resources = shared.capacity.resources(shared.config.id);
         observed.state_bytes = shared.capacity.state_bytes();
-        observed.largest_graph = shared.capacity.large_graphs().pop();
+        observed.largest_graph = shared.capacity.large_graphs().pop().map(|graph| (graph.bytes, graph.id));
     }
 
     fn observe_certificates(&mut self, shared: &Shared) {

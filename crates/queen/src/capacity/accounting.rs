@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use antfarm_api::views::Resources;
 use antfarm_model::{GraphNo, LogIndex, MemberId, Name};
-use antfarm_scheduler::{Room, Snapshot};
+use antfarm_scheduler::{GraphPhase, Room, Snapshot};
 
 use super::Shortage;
 use super::watermarks::{Demand, Pressure, attempts_on_disk, disk_pressure, headroom};
@@ -34,14 +34,23 @@ pub(super) struct Measurement {
     pub(super) index: LogIndex,
     pub(super) state_bytes: u64,
     pub(super) graph_bytes: u64,
-    /// The graphs that are not small, with their sizes, the largest last. Empty unless the state is nearly full.
-    pub(super) large: Vec<(u64, Name)>,
+    /// The graphs that are not small, the largest last. Empty unless the state is nearly full.
+    pub(super) large: Vec<LargeGraph>,
     /// The part of the state that retention will free. Zero unless the state is nearly full.
     pub(super) ended_bytes: u64,
     /// `Accounting::admitted_bytes` and the lowest limit at the start of the measurement.
     pub(super) inputs: (u64, Option<u64>),
     pub(super) started_at: Duration,
     pub(super) took: Duration,
+}
+
+/// A graph as it was measured.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct LargeGraph {
+    pub(crate) bytes: u64,
+    pub(crate) id: Name,
+    /// Whether its outcome is decided, so that it counts in `ended_bytes`. Its handlers may still run.
+    pub(crate) has_ended: bool,
 }
 
 /// The size of the graphs alone, which is cheap enough to count in the leader's loop.
@@ -58,13 +67,15 @@ impl Measurement {
         let (state_bytes, graph_bytes) = ((state.bytes() + index_bytes) as u64, state.graph_bytes() as u64);
         let (mut large, mut ended_bytes) = (Vec::new(), 0);
         if let Some(limit) = limit.filter(|limit| state_bytes > limit - limit / 4) {
-            let all = state.graphs().map(|graph| (graph.bytes() as u64, &graph.shape().graph().id));
-            large.extend(
-                all.filter(|(bytes, _)| *bytes > Room::small_bytes(limit)).map(|(bytes, id)| (bytes, id.clone())),
-            );
+            for graph in state.graphs() {
+                let is_stopped = graph.finished_at.is_some() || matches!(graph.phase, GraphPhase::Stopped(_));
+                let (bytes, has_ended) = (graph.bytes() as u64, is_stopped || graph.is_ending());
+                ended_bytes += if has_ended { bytes } else { 0 };
+                if bytes > Room::small_bytes(limit) {
+                    large.push(LargeGraph { bytes, id: graph.shape().graph().id.clone(), has_ended });
+                }
+            }
             large.sort_unstable();
-            let ended = state.graphs().filter(|graph| graph.finished_at.is_some() || graph.stopped_by.is_some());
-            ended_bytes = ended.map(|graph| graph.bytes() as u64).sum();
         }
         Self { index: state.position().index, state_bytes, graph_bytes, large, ended_bytes, ..Self::default() }
     }
@@ -100,7 +111,7 @@ impl Accounting {
 
     /// Why `demand` cannot be added to a graph of `size` bytes.
     pub(super) fn refusal(&self, demand: Demand, size: u64, applied_bytes: u64) -> Option<Shortage> {
-        let (bytes, large) = (demand.state_bytes, self.measured.large.iter().map(|(bytes, _)| *bytes));
+        let (bytes, large) = (demand.state_bytes, self.measured.large.iter().map(|graph| graph.bytes));
         if self.room().is_some_and(|room| !room.admits(bytes, size + bytes, large)) {
             return self.memory_shortage(bytes);
         }

@@ -3,11 +3,10 @@
 use std::time::Duration;
 
 use antfarm_model::LogIndex;
-use antfarm_scheduler::{GraphPhase, Room, Rule};
+use antfarm_scheduler::{GraphPhase, Rule};
 use tokio::time::sleep;
 
 use super::context::Context;
-use crate::capacity::Overflow;
 
 /// The time between two checks.
 const INTERVAL: Duration = Duration::from_secs(1);
@@ -21,21 +20,19 @@ pub(super) async fn run(context: Context) {
     loop {
         sleep(INTERVAL).await;
         let Some(overflow) = shared.capacity.overflow().filter(|it| it.index >= last_failure) else { continue };
-        let Overflow { room, unowned_bytes, ended_bytes, .. } = overflow;
-        for (bytes, id) in shared.capacity.large_graphs().into_iter().rev() {
-            // A graph's need is extrapolated, and can be far too high while the graph is small. Such a graph waits if
-            // retention will make room for it.
-            let is_dominant = bytes > room.limit / 2;
-            let room = if is_dominant { room } else { Room { used: room.used.saturating_sub(ended_bytes), ..room } };
+        for large in shared.capacity.large_graphs().into_iter().rev() {
+            let (id, room) = (&large.id, overflow.room_for(&large));
             let graph = context.read(|state| {
                 let graph = state.graph_named(id.as_str()).filter(|graph| graph.finished_at.is_none())?;
                 state.shared_graph(graph.no).filter(|_| state.follows(Rule::MemoryBudget))
             });
             let Some(graph) = graph else { continue };
-            if graph.phase != GraphPhase::Running {
-                break; // the room of a paused graph is for its operator to free
+            match graph.phase {
+                GraphPhase::Running => {}
+                GraphPhase::Paused => break, // its room is for its operator to free
+                GraphPhase::Stopped(_) => continue,
             }
-            if let Some(command) = shared.env.blocking(move || room.failure(&graph, unowned_bytes)).await
+            if let Some(command) = shared.env.blocking(move || room.failure(&graph, overflow.unowned_bytes)).await
                 && matches!(shared.proposal_queue.propose(vec![command]).await.as_deref(), Ok([Ok(_)]))
             {
                 tracing::warn!(graph = %id, "the graph cannot fit within limits.state_bytes; failing it");

@@ -286,7 +286,8 @@ impl GraphRecord {
     }
 
     /// Whether only the graph's handlers or its clean-up may still run.
-    pub(crate) fn is_ending(&self) -> bool {
+    #[doc(hidden)]
+    pub fn is_ending(&self) -> bool {
         self.cleaning_up || self.stopped_by.is_some()
     }
 

@@ -180,6 +180,51 @@ fn copies_of_results_in_nested_sub_graphs_stop_at_the_limit_and_fail_their_graph
     assert!(room(cluster).used < LIMIT + LIMIT / 4);
 }
 
+/// A graph that fails as outgrown between two steps of its child, with a snapshot after every entry.
+fn outgrown_in_child(work_budget: u32) -> Pipeline {
+    let nodes = "nodes: {s: {graph: {nodes: {a: {tool: work}, b: {tool: work, after: a}}}},
+        last: {tool: work, after: s}, alert: {tool: work, when: failure}}";
+    let mut p = Pipeline::at_level(nodes, work_budget, FeatureLevel::V4);
+    p.cluster.succeed(FORAGER, p.cluster.open(FORAGER)[0], "0").expect("it is open");
+    let outgrown = FlowCommand::Outgrown { instance: p.cluster.id("g", "s"), run: 1, needed: 2, limit: 1 };
+    p.cluster.apply_one(Command::Flow(Box::new(outgrown))).expect("nothing runs");
+    p
+}
+
+#[test]
+fn a_sub_graph_that_cannot_fit_fails_with_the_reason_and_a_retry_continues_its_child() {
+    for work_budget in [1, State::DEFAULT_WORK_BUDGET] {
+        let p = &mut outgrown_in_child(work_budget);
+        p.settle();
+        assert_eq!(p.running(), ["alert"]);
+        p.succeed("alert", "0");
+        let cause = p.cluster.instance(p.cluster.id("g", "s"));
+        assert_eq!((p.graph().state(), cause.state), (GraphState::Failed, InstanceState::Failed));
+        assert!(cause.text.as_ref().is_some_and(|why| why.contains("limits.state_bytes")), "{cause:?}");
+
+        assert_eq!(p.retry(None).running(), ["s/b"]);
+        assert_eq!(p.succeed("s/b", "0").succeed("last", "0").graph().state(), GraphState::Succeeded);
+        assert_eq!(p.cluster.instance(p.cluster.id("g", "s")).text.as_deref(), Some("null"));
+    }
+}
+
+#[test]
+fn a_sub_graph_that_cannot_fit_can_be_cancelled_at_any_step_of_its_failure() {
+    for steps in 0..12 {
+        let p = &mut outgrown_in_child(1);
+        for _ in 0..steps {
+            p.step();
+        }
+        p.cluster.apply_one(Command::CancelGraph { graph: GRAPH }).expect("it has not finished");
+        p.settle();
+        for name in p.running() {
+            p.confirm_cancel(&name);
+        }
+        assert!(p.graph().finished_at.is_some(), "after {steps} steps: {}", p.states());
+        assert_eq!(p.retry(None).running(), ["s/b"], "after {steps} steps");
+    }
+}
+
 #[test]
 fn from_feature_level_4_a_snapshot_holds_a_shared_result_once() {
     let copies = [FeatureLevel::V3, FeatureLevel::V4].map(|level| {

@@ -24,7 +24,8 @@ fn restart_with_memory(cluster: &Cluster, queen: &Queen, mib: u64) {
 fn small_queens_survive_many_clients_that_do_not_read_their_large_responses() {
     let cluster = Cluster::spec().exclusive().foragers(1).slots(32).start();
     cluster.queens().iter().for_each(|queen| restart_with_memory(&cluster, queen, 384));
-    cluster.submit(&array("g", "echo", 130, &json!("x".repeat(60_000))));
+    let text = json!("x".repeat(60_000));
+    cluster.submit(&array("g", "echo", 130, &text));
     cluster.wait_for_success("g", GRAPH_TIMEOUT);
     let path = "/v1/graphs/g/results?limit=1000";
     let stall = |queen: &Queen| {
@@ -37,7 +38,13 @@ fn small_queens_survive_many_clients_that_do_not_read_their_large_responses() {
         stream.read_exact(&mut [0]).expect("the queen responds");
     }
     drop(stalled);
-    assert!(wait_until("room", GRAPH_TIMEOUT, || cluster.get(path)?.ok())["results"][20].is_object());
+    let (mut results, mut next) = (Vec::new(), Some(path.to_owned()));
+    while let Some(page) = next {
+        let page = wait_until("room", GRAPH_TIMEOUT, || cluster.get(&page)?.ok());
+        results.extend(page["results"].as_array().expect("it is a list").iter().map(|one| one["result"] == text));
+        next = page["next"].as_str().map(|after| format!("{path}&after={after}"));
+    }
+    assert_eq!(results, [true; 130]);
     assert!(cluster.queens().iter().all(|queen| queen.runs()));
 }
 
@@ -50,8 +57,13 @@ fn a_small_queen_opens_a_sled_log_that_exceeds_its_memory() {
     for number in 0..500 {
         let id = format!("g{number}");
         cluster.submit(&single(&id, "echo", &text));
-        cluster.request(|http| http.post(&format!("/v1/graphs/{id}/cancel"), "")).expect("there is a leader");
-        cluster.request(|http| http.delete(&format!("/v1/graphs/{id}"))).expect("there is a leader");
+        let path = format!("/v1/graphs/{id}");
+        cluster.request(|http| http.post(&format!("{path}/cancel"), "")).and_then(|it| it.ok()).expect("it runs");
+        wait_until("the deletion", GRAPH_TIMEOUT, || {
+            let answer = cluster.request(|http| http.delete(&path))?;
+            ensure!(matches!(answer.status, 200 | 204), "{}", answer.body);
+            Ok(())
+        });
     }
     let queen = cluster.followers()[0];
     restart_with_memory(&cluster, queen, 200);

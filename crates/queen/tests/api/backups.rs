@@ -249,3 +249,24 @@ async fn a_backup_download_that_the_queen_abandons_ends_as_an_error() {
         assert_eq!(axum::body::to_bytes(body, usize::MAX).await.is_ok(), is_complete);
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_download_that_takes_the_working_memory_delays_automatic_backups_and_the_alarm_says_so() {
+    let backend = MemoryBackend::default();
+    let mut cluster = start(1, &backend, "1").await;
+    cluster.clocks.memory_bytes = Some(128 << 20); // 8 MiB for large operations
+    cluster.restart_with(1, |_| ()).await;
+    for number in 0..10 {
+        let nodes = serde_json::json!({"a": {"tool": "echo", "args": "x".repeat(400_000)}});
+        let graph = serde_json::json!({"id": format!("g{number}"), "nodes": nodes});
+        cluster.client().submit(graph.to_string(), "application/json").await.expect("it is valid");
+    }
+    next_backup(&cluster, &backend).await;
+    let download = get(&cluster, 1, "/v1/cluster/backup").await;
+    sleep(5 * EVERY).await;
+    let alarm = wait_until_raised(&cluster, 1, AlarmName::BackupOverdue, None).await;
+    assert!(alarm.message.contains("take the leader's working memory"), "{alarm:?}");
+
+    drop(download);
+    next_backup(&cluster, &backend).await;
+}

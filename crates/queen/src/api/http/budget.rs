@@ -13,7 +13,7 @@ use tokio::time::{Instant, timeout, timeout_at};
 
 use super::handler::Handler;
 use super::problem::Problem;
-use crate::api::Api;
+use crate::api::{Api, MAX_INLINE_BYTES};
 use crate::capacity::Allotment;
 
 /// A value up to this size needs no room, so that slow readers cannot block small requests.
@@ -84,6 +84,15 @@ impl Api {
     /// Waits for the memory of a large operation.
     pub(crate) async fn reserve_memory(&self, bytes: u64) -> Result<Allotment, Problem> {
         timeout(WAIT_TIMEOUT, self.shared.capacity.operations().take(bytes)).await.map_err(|_| no_room())
+    }
+
+    /// Waits for the memory that handling `body` needs. A small body needs none, so it never waits.
+    pub(crate) async fn reserve_for_body(
+        &self,
+        body: &[u8],
+        need: impl FnOnce() -> Result<u64, Problem>,
+    ) -> Result<Allotment, Problem> {
+        if body.len() <= MAX_INLINE_BYTES { Ok(Allotment::default()) } else { self.reserve_memory(need()?).await }
     }
 }
 

@@ -12,8 +12,8 @@ use axum::response::Response;
 use bytes::Bytes;
 
 use super::graphs::upload::{Upload, acquire_permit, part_bytes};
+use crate::api::Api;
 use crate::api::http::problem::{Kind, Problem};
-use crate::api::{Api, MAX_INLINE_BYTES};
 use crate::capacity::watermarks::{Demand, format_size};
 
 /// Maximum number of bundles between parsing and commit. The limit on request bodies does not bound their memory,
@@ -32,8 +32,7 @@ pub(crate) async fn put(api: Api, _: NoQuery, body: Bytes) -> Result<(StatusCode
     let permit = acquire_permit(&api.bundle_uploads, "bundles are being uploaded").await?;
     let (limit, part_bytes) = (api.shared.options.bundle_limit(), part_bytes(&api.shared.settings.current().limits));
     let affordable = api.shared.capacity.memory_bytes().map_or(limit, |memory| memory / BUNDLE_SHARE_OF_MEMORY);
-    let needed = if body.len() > MAX_INLINE_BYTES { BUNDLE_COPIES * limit.min(affordable) } else { 0 };
-    let mut room = api.reserve_memory(needed).await?;
+    let mut room = api.reserve_for_body(&body, || Ok(BUNDLE_COPIES * limit.min(affordable))).await?;
     let read = move || {
         let bundle = Bundle::read(&body, limit.min(affordable));
         bundle.map(|it| (it.digest(), it.archive().len(), it.file_count(), Upload::new(it.archive(), part_bytes)))

@@ -120,16 +120,16 @@ fn uncommitted(id: &str) -> Response {
 }
 
 impl Api {
-    /// Reserves the memory for parsing and committing a document. A small one needs none, so it never waits.
+    /// Reserves the memory for parsing and committing a document.
     pub(crate) async fn reserve_for_document(&self, body: &[u8]) -> Result<Allotment, Problem> {
-        let Some(bytes) = self.shared.capacity.parse_bytes(body) else {
+        let too_large = || {
             let (member, size) = (self.shared.config.id, format_size(body.len() as u64));
             let detail = format!(
                 "queen {member} has too little memory to parse this document of {size}; split the graph, or add memory"
             );
-            return Err(Problem::new(Kind::OutOfCapacity, detail));
+            Problem::new(Kind::OutOfCapacity, detail)
         };
-        if body.len() <= MAX_INLINE_BYTES { Ok(Allotment::default()) } else { self.reserve_memory(bytes).await }
+        self.reserve_for_body(body, || self.shared.capacity.parse_bytes(body).ok_or_else(too_large)).await
     }
 
     /// Runs `read` on a request's body, on a blocking thread if that can take long.

@@ -14,6 +14,7 @@ use bytes::Bytes;
 use futures_util::future::BoxFuture;
 
 pub(crate) use directory::DirectoryBackend;
+pub use directory::directory_requests;
 pub use injected::InjectedBackend;
 pub use memory::{MemoryBackend, MemoryObjects};
 pub use s3::credentials::is_credential_variable;

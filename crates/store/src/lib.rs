@@ -27,7 +27,8 @@ mod upload;
 
 pub use archive::{Archive, ArchiveError, ArchivedGraph, ArchivedLog, Batch, Cursor, Entry, Extent, Page};
 pub use backend::{
-    Backend, BackendError, Children, InjectedBackend, MemoryBackend, MemoryObjects, is_credential_variable,
+    Backend, BackendError, Children, InjectedBackend, MemoryBackend, MemoryObjects, directory_requests,
+    is_credential_variable,
 };
 pub use backups::{BackupId, BackupReceipt, ListedBackup, Receipt};
 pub use cache::{Cache, Space};

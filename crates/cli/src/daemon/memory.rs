@@ -9,6 +9,7 @@
 
 use std::os::unix::process::CommandExt;
 
+use antfarm_store::directory_requests;
 use rustix::process::{Resource, getrlimit};
 use tokio::runtime::Builder;
 
@@ -27,15 +28,11 @@ const COMPACT: &str = "narenas:1,oversize_threshold:1048576,retain:false,dirty_d
 /// Above this limit, stacks and unused ranges are a small part of it.
 const LOW_LIMIT_BYTES: u64 = 4 << 30;
 
-/// A stack takes 2 MiB, so these allow 1/64 of a low limit for the workers and 1/16 for the blocking threads.
+/// A stack takes 2 MiB, so this allows 1/64 of a low limit for the workers.
 const BYTES_PER_WORKER: u64 = 128 << 20;
-const BYTES_PER_BLOCKING_THREAD: u64 = 32 << 20;
 
-/// Added to the blocking threads, because two hung stores can keep all the others.
-const SPARE_BLOCKING_THREADS: usize = 2;
-
-/// The store's least number of requests, for each of the two.
-const MIN_BLOCKING_THREADS: usize = 8;
+/// The store and the backup store can each hang with all their blocking threads. The queen's own work gets as many.
+const BLOCKING_SHARES: usize = 3;
 
 /// Re-executes this process with the allocator's settings, keeping its pid and arguments. Does nothing if
 /// `_RJEM_MALLOC_CONF` is already set.
@@ -51,18 +48,40 @@ pub(crate) fn tune_allocator() {
 
 /// The builder of the queen's main runtime.
 pub(crate) fn runtime() -> Builder {
+    low_limit().map_or_else(Builder::new_multi_thread, compact_runtime)
+}
+
+fn compact_runtime(limit: u64) -> Builder {
+    let workers = usize::try_from(limit / BYTES_PER_WORKER).unwrap_or(usize::MAX).max(2);
     let mut builder = Builder::new_multi_thread();
-    if let Some(limit) = low_limit() {
-        let count = |bytes| usize::try_from(limit / bytes).unwrap_or(usize::MAX);
-        let cores = std::thread::available_parallelism().map_or(1, usize::from);
-        builder.worker_threads(cores.min(count(BYTES_PER_WORKER).max(2)));
-        builder
-            .max_blocking_threads(count(BYTES_PER_BLOCKING_THREAD).max(MIN_BLOCKING_THREADS) + SPARE_BLOCKING_THREADS);
-    }
+    builder.worker_threads(std::thread::available_parallelism().map_or(1, usize::from).min(workers));
+    builder.max_blocking_threads(BLOCKING_SHARES * directory_requests(Some(limit)));
     builder
 }
 
 fn low_limit() -> Option<u64> {
     let limits = [Resource::Data, Resource::As].into_iter().filter_map(|resource| getrlimit(resource).current);
     limits.min().filter(|limit| *limit <= LOW_LIMIT_BYTES)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::{RwLock, mpsc};
+    use std::time::Duration;
+
+    use super::*;
+
+    #[test]
+    fn a_small_queen_keeps_four_blocking_threads_while_both_stores_hang() {
+        static FILE_SYSTEM: RwLock<()> = RwLock::new(());
+        for limit in [128 << 20, 384 << 20, LOW_LIMIT_BYTES] {
+            let runtime = compact_runtime(limit).build().expect("threads can start");
+            let (_hang, (sender, started)) = (FILE_SYSTEM.write(), mpsc::channel());
+            for _ in 0..2 * directory_requests(Some(limit)) + 4 {
+                let sender = sender.clone();
+                runtime.spawn_blocking(move || drop((sender.send(()), FILE_SYSTEM.read())));
+                started.recv_timeout(Duration::from_mins(1)).expect("a thread is free");
+            }
+        }
+    }
 }

@@ -38,6 +38,13 @@ const FILE_BITS: u32 = 0o666;
 /// The bits that the directory of backups never gets, because they hold all arguments and results.
 const OTHERS_BITS: u32 = 0o007;
 
+/// How many blocking threads a directory store can occupy in a process with this much memory.
+#[doc(hidden)]
+pub fn directory_requests(memory_bytes: Option<u64>) -> usize {
+    let affordable = memory_bytes.and_then(|bytes| usize::try_from(bytes / MEMORY_PER_REQUEST).ok());
+    affordable.unwrap_or(MAX_REQUESTS).clamp(MIN_REQUESTS, MAX_REQUESTS)
+}
+
 #[derive(Clone)]
 pub(crate) struct DirectoryBackend {
     root: Arc<Path>,
@@ -47,8 +54,7 @@ pub(crate) struct DirectoryBackend {
 
 impl DirectoryBackend {
     pub(crate) fn new(root: &Path, env: Env) -> Self {
-        let affordable = env.memory_limit().and_then(|bytes| usize::try_from(bytes / MEMORY_PER_REQUEST).ok());
-        let requests = affordable.unwrap_or(MAX_REQUESTS).clamp(MIN_REQUESTS, MAX_REQUESTS);
+        let requests = directory_requests(env.memory_limit());
         Self { root: root.into(), env, requests: Arc::new(Semaphore::new(requests)) }
     }
 

@@ -101,7 +101,7 @@ fn restrictions(status: &ForagerStatus) -> Vec<String> {
     let commands = status.command_quarantines.iter().map(|quarantine| {
         let (node, failures) = (quarantine.node.as_deref().unwrap_or("a removed node"), quarantine.failures);
         format!(
-            "the command of {node} failed at once {failures} times in a row, and stays away for {} s; {remedy}",
+            "no work with the command of {node} for {} s after {failures} consecutive immediate failures; {remedy}",
             seconds(quarantine.left_ms)
         )
     });

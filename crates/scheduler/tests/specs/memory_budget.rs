@@ -202,8 +202,8 @@ fn a_sub_graph_that_cannot_fit_fails_with_the_reason_and_a_retry_continues_its_c
         assert_eq!((p.graph().state(), cause.state), (GraphState::Failed, InstanceState::Failed));
         assert!(cause.text.as_ref().is_some_and(|why| why.contains("limits.state_bytes")), "{cause:?}");
 
-        assert_eq!(p.retry(None).running(), ["s/b"]);
-        assert_eq!(p.succeed("s/b", "0").succeed("last", "0").graph().state(), GraphState::Succeeded);
+        assert_eq!(p.retry(None).running(), ["s.b"]);
+        assert_eq!(p.succeed("s.b", "0").succeed("last", "0").graph().state(), GraphState::Succeeded);
         assert_eq!(p.cluster.instance(p.cluster.id("g", "s")).text.as_deref(), Some("null"));
     }
 }
@@ -221,7 +221,7 @@ fn a_sub_graph_that_cannot_fit_can_be_cancelled_at_any_step_of_its_failure() {
             p.confirm_cancel(&name);
         }
         assert!(p.graph().finished_at.is_some(), "after {steps} steps: {}", p.states());
-        assert_eq!(p.retry(None).running(), ["s/b"], "after {steps} steps");
+        assert_eq!(p.retry(None).running(), ["s.b"], "after {steps} steps");
     }
 }
 

@@ -22,6 +22,9 @@ const NO_ROOM_PAUSE: Duration = Duration::from_secs(2);
 /// How often a request for a snapshot is repeated. openraft ignores it during another snapshot, and a pause may be due.
 const RETRY_INTERVAL: Duration = Duration::from_millis(50);
 
+/// How many times as long the log may grow between snapshots while a follower catches up from one.
+const CATCH_UP_FACTOR: u64 = 4;
+
 /// Tracks a replica's disk usage and accepts requests to compact its log. Cheap to clone.
 #[derive(Debug, Clone)]
 pub struct Compaction(Arc<Inner>);
@@ -59,6 +62,24 @@ struct Progress {
     is_suspect: bool,
     /// How many snapshots were written or skipped.
     ended: u64,
+    /// How many snapshots are being sent.
+    sending: u32,
+    /// Until this monotonic time, a follower may still fetch the entries that followed its snapshot.
+    catching_up_until: Duration,
+}
+
+/// Counts a snapshot as being sent. Its follower then gets as long again for the entries after it.
+pub(crate) struct Sending<'a> {
+    compaction: &'a Compaction,
+    began: Duration,
+}
+
+impl Drop for Sending<'_> {
+    fn drop(&mut self) {
+        let (now, mut progress) = (self.compaction.0.env.monotonic(), self.compaction.progress());
+        progress.sending -= 1;
+        progress.catching_up_until = progress.catching_up_until.max(now + now.saturating_sub(self.began));
+    }
 }
 
 impl Compaction {
@@ -124,6 +145,19 @@ impl Compaction {
         if progress.snapshot.as_ref().is_none_or(|(_, known)| known.index <= file.index) {
             progress.snapshot = Some((meta.clone(), file.clone()));
         }
+    }
+
+    pub(crate) fn sending(&self) -> Sending<'_> {
+        self.progress().sending += 1;
+        Sending { compaction: self, began: self.0.env.monotonic() }
+    }
+
+    /// The size of the log at which the next snapshot is due. That snapshot would purge the entries that a follower
+    /// needs after it has installed the last one, so that a slow follower would need one snapshot after another.
+    pub(crate) fn due_bytes(&self, floor_bytes: u64) -> u64 {
+        let progress = self.progress();
+        let is_needed = progress.sending > 0 || self.0.env.monotonic() < progress.catching_up_until;
+        floor_bytes.max(progress.usage.snapshot_bytes).saturating_mul(if is_needed { CATCH_UP_FACTOR } else { 1 })
     }
 
     pub(crate) fn suspect_snapshot(&self) {

@@ -209,7 +209,7 @@ impl StateMachine {
 
     /// Whether the log has outgrown the state, so that a snapshot costs no more than the log that it replaces.
     fn snapshot_is_due(&self) -> bool {
-        planted(Bug::PurgedAtOnce) || self.since_snapshot > self.floor_bytes.max(self.compaction.usage().snapshot_bytes)
+        planted(Bug::PurgedAtOnce) || self.since_snapshot > self.compaction.due_bytes(self.floor_bytes)
     }
 
     fn builder(&mut self) -> SnapshotBuilder {

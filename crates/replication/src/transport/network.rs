@@ -134,6 +134,7 @@ impl Network {
             Some(repairs) => Request::SnapshotBeginV3(SnapshotHead::from(&meta), repairs),
         };
         self.snapshot_step(begin).await?;
+        let _sending = self.compaction.sending();
         let (mut bytes, mut crc) = (0, 0);
         while let Some(chunk) =
             may_block(|| reader.get_mut().next_chunk()).map_err(|error| self.unreadable(&io::Error::other(error)))?

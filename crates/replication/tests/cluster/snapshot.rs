@@ -51,3 +51,31 @@ async fn a_follower_that_was_down_catches_up_by_snapshot() {
     cluster.assert_converges(cluster.commit().await).await;
     cluster.shutdown().await;
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_leader_keeps_a_longer_but_bounded_log_while_a_follower_installs_its_snapshot() {
+    let mut cluster = Cluster::new(3);
+    cluster.configure = |config| (config.snapshot_floor_bytes, config.entries_kept) = (4_096, 10);
+    cluster.start_all().await;
+    cluster.assert_converges(cluster.commit().await).await;
+    let (leader, _) = cluster.leader().await;
+    let behind = (1..=3).find(|id| *id != leader).expect("there are others");
+    cluster.crash(behind).await;
+    let replica = cluster.replicas[&leader].clone();
+    while replica.status().purged_index.0 == 0 {
+        cluster.commit().await;
+    }
+    let first = replica.status().snapshot_index.0;
+
+    cluster.start(behind).await.expect("it comes back");
+    cluster.storages[&behind].engine.hold(true);
+    tokio::time::sleep(std::time::Duration::from_secs(2)).await;
+    while cluster.commit().await.0 < 4 * first {}
+    assert_eq!(replica.status().snapshot_index.0, first, "the follower still needs the entries after it");
+    while cluster.commit().await.0 < 6 * first {}
+    eventually("the next snapshot", async || (replica.status().snapshot_index.0 > first).then_some(())).await;
+
+    cluster.storages[&behind].engine.hold(false);
+    cluster.assert_converges(cluster.commit().await).await;
+    cluster.shutdown().await;
+}

@@ -251,7 +251,7 @@ impl Attempts {
                 let assign = Arc::unwrap_or_clone(assign);
                 match directory {
                     Some(_) => self.table.add_staged(Staged { assign, since: self.now, outputs, download: None }),
-                    None => self.table.enqueue(assign, self.now),
+                    None => self.table.enqueue(assign, self.now, false),
                 }
                 self.accepted.retain(|accepted| *accepted != attempt);
                 has_requeued = true;
@@ -403,7 +403,8 @@ impl Attempts {
         if let Some(assign) = &running.assign {
             // A wait in the keeper is no run time.
             let measured = running.slot_wait.and(report.usage()).map(|usage| Duration::from_millis(usage.run_ms));
-            self.record_run_time(assign, measured.unwrap_or(self.now.saturating_sub(running.began)));
+            let took = measured.unwrap_or(self.now.saturating_sub(running.began));
+            self.record_run_time(assign, took, report.is_success());
         }
         self.close(report, running.effects, cluster)
     }

@@ -190,14 +190,15 @@ impl AttemptTable {
         (taken - self.queued.iter().sum::<u32>(), of_class - self.queued[class.index()])
     }
 
-    /// Queues an attempt, or replaces the assignment of one that is queued or staged.
-    pub(super) fn enqueue(&mut self, assign: Assign, now: Duration) {
+    /// Queues an attempt, or replaces the assignment of one that is queued or staged. `is_prefetched` refers to the
+    /// automatic prefetch, whose short attempts may overtake each other.
+    pub(super) fn enqueue(&mut self, assign: Assign, now: Duration, is_prefetched: bool) {
         if let Some(staged) = self.staged.get_mut(&assign.attempt) {
             (staged.assign, staged.since) = (assign, now);
             return;
         }
         let class = assign.work.class.index();
-        if self.unstarted.insert(assign, now) {
+        if self.unstarted.insert(assign, now, is_prefetched) {
             self.taken[class] += 1;
             self.queued[class] += 1;
         }
@@ -293,7 +294,7 @@ impl AttemptTable {
         }
     }
 
-    /// The queued attempts in order of arrival, each with its arrival time.
+    /// The queued attempts in the order in which they start, each with its arrival time.
     pub(super) fn unstarted(&self) -> impl Iterator<Item = (&Assign, Duration)> {
         self.unstarted.iter()
     }

@@ -40,7 +40,7 @@ impl Attempts {
             AttemptState::Ended(report) => cluster.sessions().report_to_leader(report),
             AttemptState::Confirmed => {}
             AttemptState::Unstarted => {
-                self.table.enqueue(assign, self.now);
+                self.table.enqueue(assign, self.now, false);
                 self.fill_slots(cluster)?;
             }
             AttemptState::New if has_capacity => self.admit(assign, draining, cluster)?,
@@ -67,14 +67,18 @@ impl Attempts {
         if !self.needs_lease(&assign) && self.reserve_for_next()? {
             if let Some(outcome) = self.instant_outcome(&assign) {
                 self.count_call(&assign);
-                self.record_run_time(&assign, Duration::ZERO);
-                return self.close(Report::result(assign.attempt, outcome), assign.work.effects, cluster);
+                let report = Report::result(assign.attempt, outcome);
+                self.record_run_time(&assign, Duration::ZERO, report.is_success());
+                return self.close(report, assign.work.effects, cluster);
             }
             if self.has_slot(assign.work.class) {
                 return self.take_slot(assign);
             }
         }
-        self.table.enqueue(assign, self.now);
+        let is_prefetched = self.prefetcher.is_some()
+            && self.table.taken(assign.work.class).0 >= self.config.slots
+            && !self.announced.needs_slot(&assign.attempt);
+        self.table.enqueue(assign, self.now, is_prefetched);
         Ok(())
     }
 

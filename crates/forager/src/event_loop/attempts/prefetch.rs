@@ -1,7 +1,7 @@
 //! Chooses how many attempts a forager queues beyond its slots (the prefetch depth), if `prefetch` is not configured.
 //!
-//! Time is divided into windows of a few commit latencies. The depth follows the number of short attempts that ended
-//! within one window, so a full queue drains in about a window.
+//! Time is divided into windows of a few commit latencies. The depth follows the number of short attempts that
+//! succeeded within one window, so a full queue drains in about a window.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -45,7 +45,7 @@ pub(super) struct Prefetcher {
     window_start: Duration,
     /// The count and total run time of each tool's attempts that ended in the current measurement window.
     runs: BTreeMap<Name, (u32, Duration)>,
-    /// The number of attempts that ended in the current measurement window and ran for at most one window length.
+    /// The number of attempts that succeeded in the current measurement window and ran for at most its length.
     short_runs: u32,
     /// The attempt that is sampled to measure the leader's confirmation latency, and when its result was sent.
     timed: Option<(AttemptRef, Option<Duration>)>,
@@ -92,9 +92,10 @@ impl Prefetcher {
         (self.accepted_depth() > 0).then_some(self.window_start + self.window)
     }
 
-    /// Records an attempt whose result is about to be reported.
-    pub(super) fn ended(&mut self, attempt: AttemptRef, tool: &Name, took: Duration) {
-        self.short_runs = self.short_runs.saturating_add(u32::from(took <= self.window));
+    /// Records an attempt whose result is about to be reported. A failure adds no depth, or a job that fails at full
+    /// speed would fill the queue with its retries.
+    pub(super) fn ended(&mut self, attempt: AttemptRef, tool: &Name, took: Duration, is_success: bool) {
+        self.short_runs = self.short_runs.saturating_add(u32::from(is_success && took <= self.window));
         self.timed.get_or_insert((attempt, None));
         if let Some((count, total)) = self.runs.get_mut(tool) {
             (*count, *total) = (count.saturating_add(1), total.saturating_add(took));
@@ -177,7 +178,7 @@ mod tests {
     /// Ends `count` attempts of `tool` at time `now`, and returns the offer.
     fn end(prefetcher: &mut Prefetcher, count: u32, tool: &str, took: u64, now: u64) -> String {
         let tool = Name::new(tool).expect("it is a name");
-        (0..count).for_each(|_| prefetcher.ended(ATTEMPT, &tool, ms(took)));
+        (0..count).for_each(|_| prefetcher.ended(ATTEMPT, &tool, ms(took), true));
         prefetcher.update(ms(now));
         let tools: Vec<&str> = prefetcher.offer.tools.iter().map(Name::as_str).collect();
         format!("{} {tools:?}", prefetcher.offer.depth)
@@ -195,6 +196,13 @@ mod tests {
         assert_eq!(end(&mut prefetcher, 0, "a", 1, 200), "0 []");
         prefetcher.update(ms(250));
         assert_eq!((prefetcher.accepted_depth(), prefetcher.due_at()), (0, None));
+    }
+
+    #[test]
+    fn quick_failures_cause_no_prefetch() {
+        let (mut prefetcher, tool) = (Prefetcher::new(8, ms(0)), Name::new("a").expect("it is a name"));
+        (0..1_000).for_each(|_| prefetcher.ended(ATTEMPT, &tool, ms(1), false));
+        assert_eq!(end(&mut prefetcher, 15, "a", 1, 10), "0 []");
     }
 
     #[test]

@@ -32,13 +32,13 @@ impl Attempts {
         self.prefetcher.iter_mut().for_each(Prefetcher::resend_offer);
     }
 
-    pub(super) fn record_run_time(&mut self, assign: &Assign, took: Duration) {
+    pub(super) fn record_run_time(&mut self, assign: &Assign, took: Duration, is_success: bool) {
         if let Some(prefetcher) = &mut self.prefetcher {
-            prefetcher.ended(assign.attempt, &assign.work.tool, took);
+            prefetcher.ended(assign.attempt, &assign.work.tool, took, is_success);
         }
     }
 
-    /// The monotonic time at which the oldest prefetched attempt will have waited too long and must be returned.
+    /// The monotonic time at which the first prefetched attempt will have waited too long and must be returned.
     pub(super) fn return_due_at(&self) -> Option<Duration> {
         Some(self.prefetcher.as_ref()?.longest_wait() + self.waiting_for_slots().next()?.1)
     }

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use antfarm_testkit::{Http, Ports, Process, Scratch, Turn};
 use anyhow::{Context, ensure};
+use rustix::thread::{CpuSet, sched_getaffinity};
 use tempfile::TempDir;
 
 use super::IsolationArguments;
@@ -48,6 +49,8 @@ pub(super) struct Cluster {
     foragers: [Process; 2],
     binary: PathBuf,
     memory_bytes: u64,
+    /// The CPUs of the queens and of the foragers.
+    cpus: [String; 2],
     requests: AtomicUsize,
     ports: Ports,
     scratch: Scratch,
@@ -83,6 +86,7 @@ impl Cluster {
             foragers: FORAGERS.map(forager),
             binary,
             memory_bytes: u64::from(arguments.memory_mib) << 20,
+            cpus: cpu_lists(arguments.speed)?,
             requests: AtomicUsize::new(0),
             ports,
             scratch,
@@ -92,7 +96,7 @@ impl Cluster {
         QUEENS.into_iter().try_for_each(|id| cluster.start_queen(id))?;
         for forager in &cluster.foragers {
             let mut command = on_small_disk(&cluster.scratch.path(forager.name()));
-            command.arg(&cluster.binary);
+            command.args(["taskset", "--cpu-list", &cluster.cpus[1]]).arg(&cluster.binary);
             forager.start(command)?;
         }
         Ok(cluster)
@@ -102,7 +106,8 @@ impl Cluster {
         let mut command = Command::new("prlimit");
         command.arg(format!("--data={}", self.memory_bytes));
         // Printing a backtrace needs memory, which a queen does not have after a failed allocation.
-        command.args(["--core=0", "env", "RUST_BACKTRACE=0"]).arg(&self.binary);
+        command.args(["--core=0", "env", "RUST_BACKTRACE=0"]);
+        command.args(["taskset", "--cpu-list", &self.cpus[0]]).arg(&self.binary);
         self.queen(id).start(command).map(drop)
     }
 
@@ -156,6 +161,15 @@ impl Cluster {
         }
         Ok(folder)
     }
+}
+
+/// Two lists of the allowed CPUs. With `are_apart`, each gets half of them, as if queens and foragers had machines of
+/// their own. Otherwise a time would mostly show how the foragers' 32 programs keep the queens from running.
+fn cpu_lists(are_apart: bool) -> anyhow::Result<[String; 2]> {
+    let allowed = sched_getaffinity(None)?;
+    let all: Vec<_> = (0..CpuSet::MAX_CPU).filter(|cpu| allowed.is_set(*cpu)).map(|cpu| cpu.to_string()).collect();
+    let (queens, foragers) = if are_apart && all.len() > 1 { all.split_at(all.len() / 2) } else { (&*all, &*all) };
+    Ok([queens.join(","), foragers.join(",")])
 }
 
 /// A command that runs its further arguments in a private mount namespace, where `folder` is a small tmpfs.

@@ -21,6 +21,7 @@
 //!          ├── outages        recognizes attempts that an outage interrupted
 //!          ├── results        reported starts and results that are not committed yet
 //!          ├── dispatch       tracks each forager's attempts; sends assignments and cancellations
+//!          │   └── renderer   renders large arguments on a blocking thread
 //!          └── outbox         messages that wait for the next dispatch
 //! ```
 //!
@@ -54,6 +55,7 @@ mod previous_lease;
 mod proposals;
 mod quorum_check;
 mod registration;
+mod renderer;
 mod results;
 pub(crate) mod schedules;
 mod send_window;

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use antfarm_model::{Epoch, Incarnation, WallTime};
+use antfarm_model::{Epoch, Incarnation, NodeNo, WallTime};
 use antfarm_protocol::{Assign, JsonText, Work};
 use antfarm_scheduler::{AttemptId, GraphRecord, InstanceId, Rule, Settings, State};
 
@@ -33,9 +33,14 @@ impl<'a> AssignmentBuilder<'a> {
         self.rendered_bytes >= MAX_RENDERED_BYTES
     }
 
-    /// Builds the assignment for an attempt. Returns `None` if the node is gone or past its deadline, and a failure
-    /// message if its arguments cannot be rendered.
-    pub(super) fn build(&mut self, incarnation: Incarnation, id: AttemptId) -> Result<Option<Assign>, Arc<str>> {
+    /// Builds the assignment for an attempt, and renders its arguments unless they are given. Returns `None` if the
+    /// node is gone or past its deadline, and a failure message if its arguments cannot be rendered.
+    pub(super) fn build(
+        &mut self,
+        incarnation: Incarnation,
+        id: AttemptId,
+        args: Option<JsonText>,
+    ) -> Result<Option<Assign>, Arc<str>> {
         let Some((graph, instance)) = self.state.instance(id.instance) else { return Ok(None) };
         let Some(node) = graph.shape().node(id.instance.node) else { return Ok(None) };
         if node.deadline.is_some_and(|deadline| deadline <= self.now) {
@@ -45,14 +50,17 @@ impl<'a> AssignmentBuilder<'a> {
             index: if graph.has_item_arguments(id.instance.node) { id.instance.index } else { 0 },
             ..id.instance
         };
-        let work = match &self.cached {
-            Some((cached, work)) if *cached == key => Arc::clone(work),
-            Some(_) | None => {
-                let Some(work) = render(self.state, graph, id.instance)? else { return Ok(None) };
-                self.rendered_bytes += work.args.as_str().len() + node.references().len() * REFERENCE_BYTES;
-                Arc::clone(&self.cached.insert((key, Arc::new(work))).1)
+        let work = match (args, &self.cached) {
+            (Some(args), _) => work(self.state, graph, id.instance.node, args),
+            (None, Some((cached, work))) if *cached == key => Some(Arc::clone(work)),
+            (None, _) => {
+                let args = render_arguments(graph, id.instance, argument_limit(self.state))?;
+                self.rendered_bytes += args.as_str().len() + node.references().len() * REFERENCE_BYTES;
+                self.cached = work(self.state, graph, id.instance.node, args).map(|work| (key, work));
+                self.cached.as_ref().map(|(_, work)| Arc::clone(work))
             }
         };
+        let Some(work) = work else { return Ok(None) };
         tracing::debug!(epoch = self.epoch.0, fence = id.fence.0, "sending assignment");
         Ok(Some(Assign {
             epoch: self.epoch,
@@ -65,30 +73,27 @@ impl<'a> AssignmentBuilder<'a> {
     }
 }
 
-fn render(
-    state: &State,
-    graph: &GraphRecord,
-    InstanceId { node: no, index, .. }: InstanceId,
-) -> Result<Option<Work>, Arc<str>> {
-    let shape = graph.shape();
-    let (tool, node) = (shape.tool(no), shape.node(no));
-    let (Some(name), Some(node)) = (state.tool_name(tool.tool), node) else { return Ok(None) };
-    // Use the hard maximum: `apply` checked the configured limit when the node became ready, and that limit may have
-    // been lowered since.
-    let limit = if state.follows(Rule::ArgumentLimit) {
-        Settings::MAX_ARGS_BYTES as usize
-    } else {
-        GraphRecord::MAX_ARGS_BYTES
-    };
-    let args = graph.arguments_within(no, Some(index), limit).map_err(|error| Arc::from(error.to_string()))?;
-    Ok(Some(Work {
+/// The hard maximum. `apply` checked the configured limit when the node became ready, and that limit may have been
+/// lowered since.
+pub(super) fn argument_limit(state: &State) -> usize {
+    if state.follows(Rule::ArgumentLimit) { Settings::MAX_ARGS_BYTES as usize } else { GraphRecord::MAX_ARGS_BYTES }
+}
+
+pub(super) fn render_arguments(graph: &GraphRecord, id: InstanceId, limit: usize) -> Result<JsonText, Arc<str>> {
+    let args = graph.arguments_within(id.node, Some(id.index), limit).map_err(|error| Arc::from(error.to_string()))?;
+    JsonText::new(args).map_err(|error| Arc::from(error.to_string()))
+}
+
+fn work(state: &State, graph: &GraphRecord, no: NodeNo, args: JsonText) -> Option<Arc<Work>> {
+    let (shape, tool) = (graph.shape(), graph.shape().tool(no));
+    Some(Arc::new(Work {
         graph_id: shape.graph().id.clone(),
-        node_id: node.name(),
+        node_id: shape.node(no)?.name(),
         array: graph.array_len(no).is_some(),
-        tool: name.clone(),
+        tool: state.tool_name(tool.tool)?.clone(),
         effects: tool.effects,
         class: tool.class,
-        args: JsonText::new(args).map_err(|error| Arc::from(error.to_string()))?,
+        args,
         timeout_ms: shape.timeout(no).0,
     }))
 }

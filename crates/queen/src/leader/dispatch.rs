@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use antfarm_model::{Elapsed, Epoch, ForagerNo, LogIndex};
+use antfarm_model::{Elapsed, Epoch, ForagerNo, LogIndex, Order};
 use antfarm_protocol::{
     AttemptKey, AttemptKeys, AttemptRef, Cancel, CancelReason, Extension, Grace, Hello, NeedsSlot, TaskResources,
 };
@@ -18,10 +18,12 @@ use super::connections::{Connection, Connections};
 use super::context::Context;
 use super::large_arguments::{Delivery, LargeArguments};
 use super::proposals::{Item, Origin, Proposals};
+use super::renderer::Renderer;
 use super::sessions::ActiveSessions;
 use super::{convert, task_files};
 
-/// Pause after a dispatch that used up its rendering budget, so that entries can be applied and messages handled.
+/// Pause after a dispatch that used up its rendering budget or waits for the renderer, so that entries can be applied
+/// and messages handled.
 const RESUME_AFTER: Duration = Duration::from_millis(1);
 
 /// Interval between checks whether a transfer of large arguments has ended.
@@ -39,6 +41,7 @@ pub(super) struct Dispatcher {
     /// forager.
     exhausted_at: Option<ForagerNo>,
     large_arguments: LargeArguments,
+    renderer: Renderer,
     item_keys: ItemKeys,
     /// Whether an assignment of the last dispatch still waits for its large arguments, its idempotency key or room.
     awaits_transfer: bool,
@@ -131,7 +134,7 @@ impl Dispatcher {
 
     /// Time until the next dispatch, if the last one may have left assignments unsent.
     pub(super) fn resumes_in(&self) -> Option<Duration> {
-        let is_spent = self.exhausted_at.is_some() || self.item_keys.is_spent();
+        let is_spent = self.exhausted_at.is_some() || self.item_keys.is_spent() || self.renderer.is_busy();
         is_spent.then_some(RESUME_AFTER).or(self.awaits_transfer.then_some(TRANSFER_POLL))
     }
 
@@ -159,6 +162,7 @@ impl Dispatcher {
                 epoch,
                 builder,
                 large,
+                renderer: &mut self.renderer,
                 item_keys,
                 proposals,
                 assigned: Vec::new(),
@@ -187,6 +191,7 @@ impl Dispatcher {
                 }
             }
             self.dispatched = state.applied().index;
+            pass.renderer.advance(&context.shared.env, state, now.elapsed);
             pass.assigned
         })
     }
@@ -239,6 +244,7 @@ struct DispatchPass<'a> {
     epoch: Epoch,
     builder: AssignmentBuilder<'a>,
     large: &'a mut LargeArguments,
+    renderer: &'a mut Renderer,
     item_keys: &'a mut ItemKeys,
     proposals: &'a mut Proposals,
     assigned: Vec<AttemptId>,
@@ -276,6 +282,9 @@ impl DispatchPass<'_> {
             unsent.sort_by_key(|(id, needs_slot)| (!needs_slot, id.fence));
         } else if connection.window.is_behind {
             unsent.sort_by_key(|(id, _)| id.fence); // otherwise an older graph's new attempts would always come first
+        }
+        if connection.window.is_behind && self.state.settings().is_some_and(|settings| settings.order == Order::Fair) {
+            alternate_graphs(&mut unsent);
         }
         let (mut keys, mut with_rate, mut without_rate) = (Vec::new(), Vec::new(), Vec::new());
         for (id, needs_slot) in unsent {
@@ -328,7 +337,8 @@ impl DispatchPass<'_> {
         connection: &mut Connection,
         keys: &mut Vec<AttemptKey>,
     ) -> Option<Delivery> {
-        if self.state.has_large_arguments(id.instance) && self.large.must_wait(&connection.arguments, id) {
+        let is_large = self.state.has_large_arguments(id.instance);
+        if is_large && self.large.must_wait(&connection.arguments, id) {
             return Some(Delivery::Waiting);
         }
         let (graph, node) = (self.state.graph(id.instance.graph)?, id.instance.node);
@@ -354,7 +364,14 @@ impl DispatchPass<'_> {
                 return Some(Delivery::Waiting);
             }
         }
-        let delivery = match self.builder.build(forager.incarnation, id) {
+        let mut args = connection.arguments.reserved_for(id).map(Ok);
+        if is_large && args.is_none() {
+            args = self.renderer.take(id);
+            if args.is_none() {
+                return Some(Delivery::Waiting);
+            }
+        }
+        let delivery = match args.transpose().and_then(|args| self.builder.build(forager.incarnation, id, args)) {
             Ok(assign) => self.large.prepare(connection, id, assign?, self.now),
             Err(message) => Delivery::Undeliverable(message),
         };
@@ -397,4 +414,13 @@ impl DispatchPass<'_> {
         tracked.cancelled_at = Some(self.now);
         Cancel { epoch: self.epoch, incarnation: forager.incarnation, attempt: convert::attempt_ref(id), reason }
     }
+}
+
+/// Lets the graphs take turns, so that a graph with bulky arguments does not fill the send window ahead of the others.
+/// Attempts that need a slot stay in front.
+fn alternate_graphs(unsent: &mut [(AttemptId, bool)]) {
+    let mut turns = BTreeMap::new();
+    unsent.sort_by_cached_key(|(id, needs_slot)| {
+        (!needs_slot, *turns.entry(id.instance.graph).and_modify(|turn| *turn += 1).or_insert(0_usize))
+    });
 }

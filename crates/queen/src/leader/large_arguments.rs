@@ -131,6 +131,11 @@ impl LargeArguments {
 }
 
 impl SessionArguments {
+    /// The arguments that were transferred for this attempt.
+    pub(super) fn reserved_for(&self, id: AttemptId) -> Option<JsonText> {
+        self.reserved.as_ref().filter(|(owner, _)| *owner == id).map(|(_, args)| JsonText::clone(args))
+    }
+
     /// Releases the reserved arguments, unless `is_unsent` returns true for the attempt that reserved them.
     pub(super) fn keep_reserved_if(&mut self, is_unsent: impl FnOnce(&AttemptId) -> bool) {
         self.reserved.take_if(|(id, _)| !is_unsent(id));

@@ -30,6 +30,29 @@ async fn fan_in(cluster: &Cluster) -> (Forager, String) {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_forager_that_does_not_read_keeps_no_other_from_its_large_arguments() {
+    let cluster = Cluster::of(1, &[]).await;
+    let (mut old, expected) = fan_in(&cluster).await;
+    let (epoch_seen, mut foragers) = (old.heartbeat().await.0.epoch.expect("it leads"), Vec::new());
+    for name in ["a", "b", "c"] {
+        let mut forager = Forager::connect_at_level(&cluster, 1, ProtocolLevel::V2).await;
+        forager.send(Hello { slots: 1, epoch_seen, ..hello(name) }).await;
+        foragers.push(forager);
+    }
+    for forager in foragers.iter_mut().rev() {
+        let (mut received, mut is_assigned) = (String::new(), false);
+        while !is_assigned {
+            let (extension, messages) = forager.frame().await;
+            if let Some(Extension::ArgsPart(part)) = extension {
+                received.push_str(&part.text);
+            }
+            is_assigned = messages.iter().any(|message| matches!(message, QueenMessage::Assign(_)));
+        }
+        assert!(received == expected);
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn large_arguments_are_transferred_once_per_array_and_do_not_delay_heartbeats() {
     let cluster = Cluster::of(1, &[]).await;
     let (mut old, expected) = fan_in(&cluster).await;

@@ -79,3 +79,21 @@ async fn only_a_few_large_assignments_are_queued_for_a_forager_that_does_not_rea
         forager.receive_until(|message| is_assign(&message).then_some(())).await;
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn under_fair_a_small_graph_passes_the_unsent_assignments_of_a_bulky_one() {
+    let cluster = Cluster::of(1, &[("scheduler.order", "fair")]).await;
+    let (mut forager, _) = Forager::registered(&cluster, Hello { slots: 41, ..hello("f") }).await;
+    let node = |number| (format!("n{number}"), json!({"tool": "echo", "args": "x".repeat(300_000)}));
+    let graph = json!({"id": "g", "nodes": (0..40).map(node).collect::<serde_json::Map<_, _>>()});
+    cluster.client().submit(graph.to_string(), "application/json").await.expect("it is valid");
+    sleep(SECOND / 8).await;
+    cluster.submit("small").await;
+    sleep(SECOND / 8).await;
+    let graph_of = |message| if let QueenMessage::Assign(it) = message { Some(it.work.graph_id.clone()) } else { None };
+    let mut ahead = 0;
+    while forager.receive_until(graph_of).await.as_str() != "small" {
+        ahead += 1;
+    }
+    assert!(ahead <= 10, "{ahead}");
+}

@@ -40,6 +40,11 @@ impl WorkerTree {
         self.living().into_iter().chain([self.sentry]).filter_map(cpu_ms).sum()
     }
 
+    /// The part of [`Self::cpu_ms`] that belongs to the sentry and to all that it has reaped.
+    pub(crate) fn sentry_cpu_ms(sentry: u32) -> u64 {
+        cpu_ms(sentry).unwrap_or(0)
+    }
+
     /// Kills all other descendants of the sentry. Returns whether they are known to be gone.
     pub(crate) async fn kill_others(&mut self, now: Duration) -> bool {
         let last = last_pid();

@@ -29,7 +29,7 @@ impl IdleSentries {
     /// none. The sentry that became idle last is preferred, so that surplus sentries time out.
     pub(super) fn offer(&self, mut work: Work) -> Option<Work> {
         let mut idle_sentries = self.lock();
-        while let Some(at) = idle_sentries.iter().rposition(|(mark, _)| *mark == work.1.mark) {
+        while let Some(at) = idle_sentries.iter().rposition(|(mark, _)| *mark == work.context.mark) {
             match idle_sentries.remove(at).1.send(work) {
                 Ok(()) => return None,
                 Err(back) => work = back, // that sentry has timed out

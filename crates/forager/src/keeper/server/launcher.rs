@@ -14,7 +14,7 @@ use super::idle_sentries::IdleSentries;
 use super::orphans::Sentries;
 use super::shortage::Programs;
 use super::stop::Stopper;
-use super::supervisor::{Context, Report, Work, supervise, supervise_worker};
+use super::supervisor::{Context, Report, Work, WorkerCalls, supervise};
 use super::work_dirs::WorkDirs;
 use crate::attempt::{Log, Start, StartOptions};
 use crate::cgroup::AttemptGroup;
@@ -79,9 +79,7 @@ impl Launcher {
             Some(Span(0)) if level.shares_guarded_sentries() => SentryMark::Lease(data.mark, Span(0)),
             Some(_) => SentryMark::Attempt(program.0.mark),
         };
-        if let Some(work) = self.idle_sentries.offer(self.work(data, program, mark, &entry.stopper, &entry.log)) {
-            self.env.spawn(supervise(work));
-        }
+        self.launch(self.work(data, program, mark, &entry.stopper, &entry.log));
     }
 
     /// Starts a worker, which runs `first` and then the calls from `inbox`.
@@ -95,8 +93,14 @@ impl Launcher {
         let mark =
             stopper.grace().map_or(SentryMark::Unguarded(data.mark), |grace| SentryMark::Lease(data.mark, grace));
         let mut work = self.work(data, first.worker_start(), mark, &stopper, &watch::Sender::default());
-        work.0.environment.push((MARK_VARIABLE.to_owned(), format!("{:016x}", data.mark)));
-        self.env.spawn(supervise_worker(work, first, inbox, stopper));
+        work.start.environment.push((MARK_VARIABLE.to_owned(), format!("{:016x}", data.mark)));
+        self.launch(Work { calls: Some(WorkerCalls { first, inbox, stopper }), ..work });
+    }
+
+    fn launch(&self, work: Work) {
+        if let Some(work) = self.idle_sentries.offer(work) {
+            self.env.spawn(supervise(work));
+        }
     }
 
     fn work(
@@ -122,6 +126,6 @@ impl Launcher {
             group: options.allocation.as_ref().and_then(|allocation| AttemptGroup::of(allocation, start.mark)),
             options,
         };
-        (start, context)
+        Work { start, context, calls: None }
     }
 }

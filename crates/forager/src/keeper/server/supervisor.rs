@@ -40,7 +40,8 @@ use meter::Meter;
 pub(super) use meter::{on_thread, timed};
 use pipes::{Captured, Output, Pipes};
 use sentry_socket::SentrySocket;
-pub(super) use worker::{WorkerEvent, supervise_worker};
+use worker::supervise_worker;
+pub(super) use worker::{WorkerCalls, WorkerEvent};
 
 /// The limit on captured standard output, whatever the forager requests, so that it fits into a frame.
 const MAX_OUTPUT_BYTES: usize = 4 << 20;
@@ -84,8 +85,13 @@ pub(super) struct Context {
     pub(super) group: Option<AttemptGroup>,
 }
 
-/// An attempt to run, with its context.
-pub(super) type Work = (Start, Context);
+/// A program or a worker to run.
+pub(super) struct Work {
+    pub(super) start: Start,
+    pub(super) context: Context,
+    /// `None` for a program.
+    pub(super) calls: Option<WorkerCalls>,
+}
 
 /// A sentry process and its control connection.
 struct Sentry {
@@ -96,6 +102,16 @@ struct Sentry {
     environment: Arc<Environment>,
     /// Whether a message is only partly written, in which case the connection cannot carry another message.
     has_partial_request: bool,
+}
+
+impl Sentry {
+    /// A sentry is not reused after a stop, because the keeper may be about to kill it. A worker that has exited
+    /// before the deadline of its retirement was not stopped.
+    fn is_reusable(&self, last: Option<&FinalReport>, context: &Context) -> bool {
+        let (schedule, now) = (*context.deadlines.borrow(), context.env.boot_time());
+        let is_due = schedule.is_stop_requested() || now >= schedule.deadlines().stop_at;
+        last.is_some_and(|last| !last.stopped) && !is_due && !self.has_partial_request
+    }
 }
 
 /// A sentry's final report for an attempt.
@@ -109,9 +125,13 @@ struct FinalReport {
 /// end once none of the attempt's processes remains.
 pub(super) async fn supervise(work: Work) {
     let (mut next, mut sentry) = (Some(work), None);
-    while let Some((start, context)) = next {
+    while let Some(Work { start, context, calls }) = next {
         let (sentries, idle_sentries, mark) = (context.sentries.clone(), context.idle_sentries.clone(), context.mark);
-        let Some(mut reusable) = supervise_one(start, context, sentry.take()).await else { return };
+        let reusable = match calls {
+            None => supervise_one(start, context, sentry.take()).await,
+            Some(calls) => Box::pin(supervise_worker(start, context, calls, sentry.take())).await,
+        };
+        let Some(mut reusable) = reusable else { return };
         next = idle_sentries.wait(mark).await;
         // A sentry that died while idle had no program, so it left no orphans.
         if next.is_none() || reusable.child.try_wait().is_ok_and(|ended| ended.is_some()) {
@@ -169,12 +189,7 @@ async fn run(start: Start, context: &Context, dir: &Path, sentry: Option<Sentry>
         if last.is_none() {
             context.group.iter().for_each(AttemptGroup::kill);
         }
-        // A sentry is not reused after a stop, because the keeper may be about to kill it.
-        let schedule = *context.deadlines.borrow();
-        let was_not_stopped =
-            last.as_ref().is_some_and(|last| !last.stopped) && schedule.allows(context.env.boot_time());
-        let is_reusable = was_not_stopped && !sentry.has_partial_request && is_shared;
-        let reusable = if is_reusable {
+        let reusable = if is_shared && sentry.is_reusable(last.as_ref(), context) {
             Some(sentry)
         } else {
             shut_down(sentry, last.is_none(), &context.sentries).await;

@@ -5,6 +5,9 @@ use antfarm_protocol::TaskResources;
 
 use super::*;
 
+const SPEND_200_MS: &str =
+    "while read -r stat < /proc/$$/stat; set -- $stat; [ $((${14} + ${15})) -lt 20 ]; do :; done";
+
 impl Farm {
     async fn with_capacity() -> Self {
         let capacity: Resources = "cpus=1,memory=1GiB,gpus=2,seats=1".parse().expect("amounts");
@@ -53,9 +56,19 @@ async fn an_idle_worker_is_dead_before_a_worker_or_a_program_gets_its_resources(
 }
 
 #[tokio::test]
+async fn a_worker_gets_the_sentry_of_one_that_crashed_at_its_start_but_not_its_cpu_time() {
+    let mut farm = Farm::with_capacity().await;
+    farm.write("start.sh", &format!("echo $PPID > sentry.pid; {SPEND_200_MS}; exit 1"));
+    assert_starts(&farm.request("cpus=1").await.run(Pure, "").await, "NotStarted");
+    assert!(farm.usage().await.cpu_ms >= 200);
+    farm.write("start.sh", "");
+    let sentry = farm.request("cpus=1").await.run(Pure, r#"reply '"result":'$PPID"#).await;
+    assert_eq!(sentry, farm.pid("sentry.pid").await.to_string());
+    assert!(farm.usage().await.cpu_ms < 200);
+}
+
+#[tokio::test]
 async fn usage_is_that_of_each_attempt_and_the_memory_limit_kills_the_worker() {
-    const SPEND_200_MS: &str =
-        "while read -r stat < /proc/$$/stat; set -- $stat; [ $((${14} + ${15})) -lt 20 ]; do :; done";
     let mut farm = Farm::with_capacity().await;
     farm.request("memory=16MiB").await.run(Pure, SPEND_200_MS).await;
     let busy = farm.usage().await;

@@ -17,7 +17,7 @@ use antfarm_model::MAX_BUNDLE_BYTES;
 use tokio::sync::mpsc;
 
 use super::meter::{Meter, on_thread};
-use super::{Context, Report, Work, create_group, secrets_of, shut_down, spawn, watch};
+use super::{Context, Report, Sentry, create_group, secrets_of, shut_down, spawn, watch};
 use crate::attempt::{ExitReport, Start, WorkerBundle};
 use crate::cgroup::AttemptGroup;
 use crate::keeper::server::call::Call;
@@ -49,17 +49,25 @@ pub(in crate::keeper::server) enum WorkerEvent {
     },
 }
 
-/// Starts a worker, and runs `first` and then the calls from `inbox` in it. Closing `inbox` retires the worker.
-pub(in crate::keeper::server) async fn supervise_worker(
-    (start, context): Work,
-    first: Arc<Call>,
-    inbox: mpsc::Receiver<Arc<Call>>,
-    stopper: Stopper,
-) {
+/// What a worker runs: `first`, and then the calls from `inbox`. Closing `inbox` retires the worker.
+pub(in crate::keeper::server) struct WorkerCalls {
+    pub(in crate::keeper::server) first: Arc<Call>,
+    pub(in crate::keeper::server) inbox: mpsc::Receiver<Arc<Call>>,
+    pub(in crate::keeper::server) stopper: Stopper,
+}
+
+/// Runs a worker to its end. Returns the sentry if it can be reused, so that a worker that crashes at each start costs no
+/// more than a program that fails.
+pub(super) async fn supervise_worker(
+    start: Start,
+    context: Context,
+    calls: WorkerCalls,
+    mut sentry: Option<Sentry>,
+) -> Option<Sentry> {
     let name = start.attempt;
     let exited = async {
         let dir = context.work_dirs.take()?;
-        let exited = run(start, &context, dir.path(), (first, inbox), &stopper).await;
+        let exited = run(start, &context, dir.path(), calls, &mut sentry).await;
         if let Some(group) = &context.group {
             group.clear().await;
         }
@@ -71,15 +79,17 @@ pub(in crate::keeper::server) async fn supervise_worker(
     let event = exited.await.unwrap_or_else(not_started);
     // The receiver is dropped only when the keeper exits.
     let _ = context.reports.send((name, Report::Worker(event))).await;
+    sentry
 }
 
-/// The error is the reason why the worker was not started, for the user.
+/// Takes the `idle` sentry, and leaves a reusable one there. The error is the reason why the worker was not started, for
+/// the user.
 async fn run(
     mut start: Start,
     context: &Context,
     dir: &Path,
-    (first, inbox): (Arc<Call>, mpsc::Receiver<Arc<Call>>),
-    stopper: &Stopper,
+    WorkerCalls { first, inbox, stopper }: WorkerCalls,
+    idle: &mut Option<Sentry>,
 ) -> Result<WorkerEvent, String> {
     if let Some(bundle) = first.details.bundle.clone() {
         let dir = dir.to_owned();
@@ -89,10 +99,13 @@ async fn run(
     create_group(context).map_err(|error| error.to_string())?;
     let (secrets, meter) = (secrets_of(&start, context), Meter::new(context, dir));
     let (link, ends) = Link::open(&secrets).map_err(|error| format!("cannot create the worker's pipes: {error}"))?;
-    let mut sentry = spawn(context, dir).map_err(|error| format!("cannot start a sentry: {error}"))?;
+    let mut sentry = idle
+        .take()
+        .map_or_else(|| spawn(context, dir), Ok)
+        .map_err(|error| format!("cannot start a sentry: {error}"))?;
     start.command.splice(..0, REDIRECT.map(str::to_owned));
     start.environment.extend(VARIABLES.map(|(name, value)| (name.to_owned(), value.to_owned())));
-    let (id, mut session) = (sentry.id, Session::new(context, stopper, &secrets, &meter, link, first));
+    let (id, mut session) = (sentry.id, Session::new(context, &stopper, &secrets, &meter, link, first));
     let last = tokio::select! {
         biased;
         last = watch(&mut sentry, ends, start, dir, context, &meter) => last,
@@ -101,7 +114,11 @@ async fn run(
     if last.is_none() {
         context.group.iter().for_each(AttemptGroup::kill);
     }
-    shut_down(sentry, last.is_none(), &context.sentries).await;
+    if sentry.is_reusable(last.as_ref(), context) {
+        *idle = Some(sentry);
+    } else {
+        shut_down(sentry, last.is_none(), &context.sentries).await;
+    }
     Ok(session.finish(last).await)
 }
 

@@ -70,6 +70,7 @@ impl<'a> Session<'a> {
 
     /// Runs attempts in the worker below `sentry`, and then makes the sentry end it.
     pub(super) async fn serve(&mut self, sentry: u32, inbox: mpsc::Receiver<Arc<Call>>) -> Infallible {
+        self.usage.exclude_earlier_programs(sentry);
         let Err(ending) = self.run_attempts(sentry, inbox).await;
         let is_interrupted = self.interruption().is_some();
         self.stopper.retire(match ending {

@@ -20,19 +20,26 @@ pub(super) struct Usage<'a> {
     /// The worker's CPU time before the attempt, and when that was read.
     cpu_before_ms: u64,
     read_at: Duration,
+    /// The CPU time of a reused sentry and its earlier programs.
+    inherited_ms: u64,
 }
 
 impl<'a> Usage<'a> {
     pub(super) fn new(meter: &'a Meter<'a>, has_request: bool, now: Duration) -> Self {
         let resolution = if has_request { Duration::ZERO } else { RESOLUTION };
-        Self { meter, resolution, began: now, cpu_before_ms: 0, read_at: now }
+        Self { meter, resolution, began: now, cpu_before_ms: 0, read_at: now, inherited_ms: 0 }
+    }
+
+    /// Call it as the worker starts, before the sentry can have reaped any of its processes.
+    pub(super) fn exclude_earlier_programs(&mut self, sentry: u32) {
+        self.inherited_ms = WorkerTree::sentry_cpu_ms(sentry);
     }
 
     pub(super) fn begin(&mut self, tree: &WorkerTree, now: Duration) {
         self.meter.reset_peak();
         self.began = now;
         if now >= self.read_at + self.resolution {
-            (self.cpu_before_ms, self.read_at) = (tree.cpu_ms(), now);
+            (self.cpu_before_ms, self.read_at) = (self.cpu_ms(tree), now);
         }
     }
 
@@ -43,13 +50,20 @@ impl<'a> Usage<'a> {
         }
         let peak_memory_bytes = self.meter.sample_briefly(sentry).await;
         Some(
-            self.share(Measurement { cpu_ms: tree.cpu_ms(), run_ms: 0, peak_memory_bytes, killed_at_bytes: None }, now),
+            self.share(
+                Measurement { cpu_ms: self.cpu_ms(tree), run_ms: 0, peak_memory_bytes, killed_at_bytes: None },
+                now,
+            ),
         )
     }
 
     /// Measures a worker's last attempt. Its peak is that of the worker's whole life.
     pub(super) fn at_exit(&self, reaped: Option<ResourceUsage>, now: Duration) -> Option<Measurement> {
         self.meter.finish(reaped).map(|total| self.share(total, now))
+    }
+
+    fn cpu_ms(&self, tree: &WorkerTree) -> u64 {
+        tree.cpu_ms().saturating_sub(self.inherited_ms)
     }
 
     fn share(&self, total: Measurement, now: Duration) -> Measurement {

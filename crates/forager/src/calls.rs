@@ -23,6 +23,13 @@ impl Calls {
         self.digest = self.digest.wrapping_add(splitmix64(instance));
     }
 
+    /// Takes back a call that did not take place after all.
+    pub(crate) fn take_back(&mut self, graph: GraphNo, node: NodeNo, index: u32) {
+        let mut one = Self::default();
+        one.note(graph, node, index);
+        (self.number, self.digest) = (self.number.saturating_sub(1), self.digest.wrapping_sub(one.digest));
+    }
+
     /// Merges another set of calls into this one.
     pub fn add(&mut self, others: Self) {
         self.number += others.number;
@@ -41,9 +48,10 @@ mod tests {
     }
 
     #[test]
-    fn the_digest_of_tool_calls_is_the_same_in_any_order_and_after_merging() {
+    fn the_digest_of_tool_calls_is_the_same_in_any_order_and_after_merging_or_taking_back() {
         let mut sum = calls([(1, 0, 2), (1, 0, 0)]);
-        sum.add(calls([(2, 7, 0), (1, 0, 1)]));
+        sum.add(calls([(2, 7, 0), (3, 4, 5), (1, 0, 1)]));
+        sum.take_back(GraphNo(3), NodeNo(4), 5);
         assert_eq!(sum, calls([(1, 0, 0), (1, 0, 1), (1, 0, 2), (2, 7, 0)]));
     }
 

@@ -89,6 +89,10 @@ impl Attempts {
         if !self.table.find(&attempt).is_some_and(Running::is_stopping) {
             self.prefetcher.iter_mut().for_each(|prefetcher| prefetcher.pause(self.now));
         }
+        // An attempt without its assignment was counted by an earlier forager process.
+        if self.table.find(&attempt).is_some_and(|running| running.assign.is_some()) {
+            self.calls.take_back(attempt.graph, attempt.node, attempt.index);
+        }
         self.close_unstarted(Report::returned(attempt), cluster)
     }
 }

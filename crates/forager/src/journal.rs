@@ -113,6 +113,11 @@ impl Journal {
         self.compaction.is_due(self.file.length())
     }
 
+    /// The bytes that are written.
+    pub(crate) fn length(&self) -> u64 {
+        self.file.length()
+    }
+
     /// Whether version 0.1.1 can read the journal. A report with outputs follows other records that it cannot read.
     pub(crate) fn is_released(&self) -> bool {
         self.is_released

@@ -324,6 +324,10 @@ impl AttemptTable {
         self.unstarted.len() + self.staged.len()
     }
 
+    pub(super) fn ended_bytes(&self) -> usize {
+        self.ended_bytes
+    }
+
     pub(super) fn ended_count(&self) -> usize {
         self.ended.len()
     }

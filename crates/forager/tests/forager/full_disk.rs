@@ -3,9 +3,9 @@
 use std::sync::Arc;
 
 use antfarm_protocol::{Accept, ForagerMessage, Returned};
-use antfarm_storage::{DiskSpace, MemoryDisk};
+use antfarm_storage::{Disk as _, DiskSpace, MemoryDisk};
 
-use crate::queen::{Fixture, Queen, assign, attempt, cancel, start_on, succeeded, wait_for_status};
+use crate::queen::{Fixture, Queen, assign, attempt, cancel, confirmed, start_on, succeeded, wait_for_status};
 
 const FOREVER: &str = r#"{"ms": 600000}"#;
 
@@ -52,4 +52,45 @@ async fn an_attempt_waits_while_the_reserve_of_the_others_takes_a_quarter_of_the
         }
     };
     assert_eq!(result, succeeded(11, "1"));
+}
+
+#[tokio::test]
+async fn an_attempt_waits_while_unconfirmed_results_would_leave_no_room_to_compact_the_journal() {
+    let (fixture, mut queen, disk) = (Fixture::new(), Queen::new(1).await, MemoryDisk::new());
+    disk.report_space(DiskSpace { total_bytes: 8 << 20, free_bytes: 512 << 10 });
+    let forager = start_on(Arc::new(disk), fixture.config(&[&queen])).await;
+    let (mut session, _) = queen.lead(3).await;
+    for fence in [10, 11] {
+        session.send([assign(fence, "echo", &large_text())]).await;
+        assert!(session.receive().await == succeeded(fence, &large_text()));
+    }
+    session.send([assign(12, "echo", "1")]).await;
+    wait_for_status(&forager, |status| status.unstarted == 1).await;
+    session.send([confirmed(3, &[10])]).await;
+    while session.receive().await != succeeded(12, "1") {}
+}
+
+#[tokio::test]
+async fn a_full_disk_gets_back_the_space_of_confirmed_results() {
+    let (fixture, mut queen, disk) = (Fixture::new(), Queen::new(1).await, MemoryDisk::new());
+    let set_free = |free_bytes| disk.report_space(DiskSpace { total_bytes: 1 << 30, free_bytes });
+    set_free(1 << 30);
+    let config = fixture.config(&[&queen]);
+    let journal_bytes = || disk.read(&config.data_dir.join("journal")).expect("it exists").len();
+    let forager = start_on(Arc::new(disk.clone()), config.clone()).await;
+    let (mut session, _) = queen.lead(3).await;
+    for fence in 10..50 {
+        session.send([assign(fence, "echo", &large_text())]).await;
+        assert!(session.receive().await == succeeded(fence, &large_text()));
+        session.send([confirmed(3, &[fence])]).await;
+    }
+    wait_for_status(&forager, |status| status.unconfirmed == 0).await;
+    assert!(journal_bytes() > 2 << 20);
+    set_free(8 << 20);
+    assert!(session.hello().await.draining);
+    assert!(journal_bytes() < 1 << 10);
+}
+
+fn large_text() -> String {
+    format!("\"{}\"", "x".repeat(60_000))
 }

@@ -11,6 +11,10 @@ const RECORD_BYTES: u64 = 16 << 10;
 /// The reserve for attempts takes at most one part in this many of the disk. Further attempts wait in the queue.
 const DISK_PARTS: u64 = 4;
 
+/// Attempts also wait while the unconfirmed reports take more than one part in this many of the free space. The journal
+/// grows to twice their size, and a compaction needs room for another copy.
+const FREE_PARTS: u64 = 8;
+
 impl Attempts {
     /// Whether the forager takes no work for lack of disk space.
     pub(in crate::event_loop) fn is_disk_full(&self) -> bool {
@@ -19,8 +23,10 @@ impl Attempts {
 
     /// Returns whether one more attempt may take a slot.
     pub(super) fn reserve_for_next(&mut self) -> Result<bool, StorageError> {
-        let is_full = self.is_disk_full || self.disk_watch.volume().is_full();
-        Ok(!is_full && self.table.slots_in_use() < self.most_recordable() && self.renew_reserve()?)
+        let volume = self.disk_watch.volume();
+        let has_room = !self.is_disk_full && !volume.is_full();
+        let can_compact = self.table.ended_bytes() as u64 <= volume.free.bytes / FREE_PARTS;
+        Ok(has_room && can_compact && self.table.slots_in_use() < self.most_recordable() && self.renew_reserve()?)
     }
 
     /// Returns the queued attempts to the leader if the disk is full. The result shows whether it has become full or
@@ -32,6 +38,7 @@ impl Attempts {
         if self.is_disk_full {
             let queued: Vec<_> = self.table.unstarted().map(|(assign, _)| assign.attempt).collect();
             self.return_queued(&queued, cluster)?;
+            self.recorder.free_space(cluster.identity(), &self.table, self.now)?;
         }
         let (free_bytes, free_inodes) = (volume.free.bytes, volume.free.files);
         match (was_full, self.is_disk_full) {

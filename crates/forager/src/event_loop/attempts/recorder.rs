@@ -1,5 +1,7 @@
 //! Records attempt events in the journal and the attempt history, and decides which records must be synced.
 
+use std::time::Duration;
+
 use antfarm_model::EffectClass;
 use antfarm_protocol::{Assign, Work};
 use antfarm_storage::StorageError;
@@ -13,14 +15,19 @@ use crate::report::Report;
 /// The journal's reserve for registrations, confirmations and the ends of attempts that never start.
 const BASE_RESERVE_BYTES: u64 = 1 << 20;
 
+/// The shortest interval between compactions for a full disk.
+const FREE_SPACE_INTERVAL: Duration = Duration::from_secs(1);
+
 pub(crate) struct Recorder {
     journal: Journal,
     history: History,
+    /// On the monotonic clock.
+    free_space_at: Duration,
 }
 
 impl Recorder {
     pub(crate) fn new(journal: Journal, history: History) -> Self {
-        Self { journal, history }
+        Self { journal, history, free_space_at: Duration::ZERO }
     }
 
     pub(crate) fn history(&self) -> &History {
@@ -75,6 +82,21 @@ impl Recorder {
         }
         self.journal.commit()?;
         self.history.commit()
+    }
+
+    /// Compacts the journal if it is mostly confirmed results. With a full disk it stops growing, so it would never
+    /// become due, even if it takes the space that is missing.
+    pub(super) fn free_space(
+        &mut self,
+        identity: &Identity,
+        table: &AttemptTable,
+        now: Duration,
+    ) -> Result<(), StorageError> {
+        if now < self.free_space_at || self.journal.length() <= BASE_RESERVE_BYTES + 2 * table.ended_bytes() as u64 {
+            return Ok(());
+        }
+        self.free_space_at = now + FREE_SPACE_INTERVAL;
+        self.compact(identity, table)
     }
 
     /// Drops the records about the outputs of confirmed attempts, so that version 0.1.1 can use the data directory again.

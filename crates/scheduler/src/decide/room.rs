@@ -15,8 +15,15 @@ use crate::machine::State;
 use crate::state::GraphRecord;
 
 /// The work budget that nearly stops the backlog below feature level 4. No other cause sets this value, so a new leader
-/// knows that it may restore the default.
+/// knows that it may raise it again.
 const THROTTLED_WORK_BUDGET: u32 = 3;
+
+/// The work budget is the limit divided by this. A unit adds up to about 100 bytes, and the entries in flight are
+/// proposed before their growth is measured, so a larger budget could take the reserve of small graphs.
+const BYTES_PER_WORK_UNIT: u64 = 4_096;
+
+/// The leader sets no lower budget except to throttle, and leaves alone a lower one that a simulation has set.
+const MIN_WORK_BUDGET: u32 = 4_096;
 
 /// The use of memory, as the leader has measured it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -61,6 +68,13 @@ impl Room {
         (limit / 512).max(8 << 10).min(limit / 128)
     }
 
+    /// The size up to which a graph may use all of the reserve. Many small graphs, such as those of a batch, could
+    /// otherwise fill it with a few results each, and then wait for good.
+    fn tiny_bytes(&self) -> u64 {
+        let small = Self::small_bytes(self.limit);
+        (small / 8).max(16 << 10).min(small)
+    }
+
     /// `count` 32nds of the limit.
     const fn parts(&self, count: u64) -> u64 {
         self.limit / 32 * count
@@ -74,12 +88,15 @@ impl Room {
     /// Whether there is room for `bytes` more in a graph that then has `size` bytes. The limit gives way only to graphs
     /// that are smaller than those which have filled the state. `others` has the sizes of those that are not small.
     pub fn admits(&self, bytes: u64, size: u64, others: impl Iterator<Item = u64>) -> bool {
-        let beyond = match Self::large_bytes(self.limit) {
-            _ if size <= Self::small_bytes(self.limit) => self.parts(6).min(others.sum()),
-            large if size <= large => self.parts(3).min(others.filter(|other| *other > large).sum()),
-            _ => 0,
+        let large = Self::large_bytes(self.limit);
+        // The margin of tiny graphs is wide, because another leader may measure the same state as a few percent larger.
+        let (beyond, to_leave) = match size {
+            _ if size <= self.tiny_bytes() => (self.parts(7).min(others.sum()), self.parts(1)),
+            _ if size <= Self::small_bytes(self.limit) => (self.parts(4).min(others.sum()), self.parts(2)),
+            _ if size <= large => (self.parts(3).min(others.filter(|other| *other > large).sum()), self.parts(2)),
+            _ => (0, self.parts(2)),
         };
-        self.used + bytes <= self.limit + beyond && self.leaves(bytes + self.parts(2))
+        self.used + bytes <= self.limit + beyond && self.leaves(bytes + to_leave)
     }
 
     /// Whether a graph must wait for room. O(1) unless room is short.
@@ -92,8 +109,8 @@ impl Room {
         let bytes = size.bytes + if growth == Growth::Attempt { size.attempts * self.attempt_bytes } else { 0 };
         let share = (bytes / 4).max(self.parts(5));
         match growth {
-            _ if bytes <= Self::small_bytes(self.limit) => 0,
-            _ if size.is_ending => self.parts(3),
+            _ if bytes <= self.tiny_bytes() => 0,
+            _ if bytes <= Self::small_bytes(self.limit) || size.is_ending => self.parts(3),
             Growth::Attempt => share,
             // Deadlines and failures must still take effect when attempts have reserved all that they may.
             Growth::Bookkeeping => share - self.parts(1),
@@ -117,19 +134,25 @@ impl Room {
         self.held_backlogs(state).count() < state.core.backlog.tasks.len()
     }
 
-    /// The command that the next entry needs, so that it does not continue the backlog of held graphs. Below feature
-    /// level 4, only the whole backlog can be slowed down, which is done at the ceiling.
+    /// The command that the next entry needs, so that it does not continue the backlog of held graphs, and grows the
+    /// others by little. Below feature level 4, only the whole backlog can be slowed down, which is done at the ceiling.
     pub fn backlog_command(&self, state: &State) -> Option<Command> {
-        let (can_defer, is_throttled) =
-            (state.follows(Rule::MemoryBudget), state.core.backlog.budget == THROTTLED_WORK_BUDGET);
-        if can_defer && !is_throttled {
+        let (can_defer, budget) = (state.follows(Rule::MemoryBudget), state.core.backlog.budget);
+        if can_defer && budget != THROTTLED_WORK_BUDGET {
             let held: BTreeSet<GraphNo> = self.held_backlogs(state).chain(self.held_parents(state)).collect();
-            let graphs = Some(Vec::from_iter(held)).filter(|graphs| !graphs.is_empty())?;
-            return Some(Command::Flow(Box::new(FlowCommand::Defer { graphs })));
+            if !held.is_empty() {
+                return Some(Command::Flow(Box::new(FlowCommand::Defer { graphs: held.into_iter().collect() })));
+            }
         }
         let throttles = !can_defer && !self.leaves(0) && self.held_backlogs(state).next().is_some();
-        let units = if throttles { THROTTLED_WORK_BUDGET } else { State::DEFAULT_WORK_BUDGET };
-        (throttles != is_throttled).then_some(Command::SetWorkBudget { units })
+        let units = if throttles { THROTTLED_WORK_BUDGET } else { self.work_budget() };
+        let may_change = throttles || budget == THROTTLED_WORK_BUDGET || budget >= MIN_WORK_BUDGET;
+        (may_change && units != budget && state.follows(Rule::WorkBudget)).then_some(Command::SetWorkBudget { units })
+    }
+
+    fn work_budget(&self) -> u32 {
+        let units = u32::try_from(self.limit / BYTES_PER_WORK_UNIT).unwrap_or(u32::MAX);
+        units.clamp(MIN_WORK_BUDGET, State::DEFAULT_WORK_BUDGET)
     }
 
     /// The command that fails a held graph which would not fit even alone. It waits for the graph's open attempts, so

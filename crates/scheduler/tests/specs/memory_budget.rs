@@ -2,8 +2,8 @@
 
 use antfarm_model::{CostClass, EffectClass, FeatureLevel, GraphNo, Limits};
 use antfarm_scheduler::{
-    AttemptOutcome, Attempts, Command, FlowCommand, GraphState, InFlight, InstanceState, Instances, LeaseCommand,
-    LoadError, Refusal, Registration, Room, State,
+    AttemptOutcome, Attempts, Command, FlowCommand, GraphState, Growth, InFlight, InstanceState, Instances,
+    LeaseCommand, LoadError, Refusal, Registration, Room, State,
 };
 
 use crate::cluster::Cluster;
@@ -131,8 +131,35 @@ fn below_feature_level_4_the_whole_backlog_stops_at_the_ceiling_until_the_graph_
     let refused = cluster.apply_one(failure(cluster, 1).expect("it can never fit"));
     assert_eq!(refused, Err(Refusal::UpgradeRequired { needed: FeatureLevel::V4, current: FeatureLevel::V3 }));
     lead(cluster, vec![Command::CancelGraph { graph: GRAPH }]);
-    let units = State::DEFAULT_WORK_BUDGET;
-    assert_eq!(room(cluster).backlog_command(&cluster.state), Some(Command::SetWorkBudget { units }));
+    assert_eq!(room(cluster).backlog_command(&cluster.state), Some(Command::SetWorkBudget { units: 4_096 }));
+}
+
+#[test]
+fn the_work_budget_follows_the_limit_unless_a_simulation_has_set_a_low_one() {
+    let (cluster, set) = (&mut cluster(FeatureLevel::V4), |units| Command::SetWorkBudget { units });
+    let command =
+        |cluster: &Cluster, mib: u64| Room { limit: mib << 20, ..room(cluster) }.backlog_command(&cluster.state);
+    let expected = [None, Some(set(16_384)), Some(set(State::DEFAULT_WORK_BUDGET))];
+    assert_eq!([2, 64, 4_096].map(|mib| command(cluster, mib)), expected);
+    cluster.apply(vec![set(128)]);
+    assert_eq!(command(cluster, 64), None);
+}
+
+#[test]
+fn the_last_of_the_reserve_is_for_graphs_without_a_large_result() {
+    let cluster = &mut cluster(FeatureLevel::V4);
+    submit_array(cluster, "grown", 3);
+    cluster.work();
+    for id in cluster.open(FORAGER) {
+        cluster.succeed(FORAGER, id, &format!("\"{:RESULT_BYTES$}\"", id.instance.index)).expect("it is open");
+    }
+    submit_array(cluster, "tiny", 3);
+    let at = |mib: u64| Room { limit: 64 << 20, used: mib << 20, ..room(cluster) };
+    let holds =
+        |mib, id| at(mib).holds(&cluster.state, cluster.state.graph_named(id).expect("it exists"), Growth::Attempt);
+    assert_eq!([holds(73, "grown"), holds(75, "grown"), holds(79, "tiny")], [false, true, false]);
+    let admits = |(mib, kib): (u64, u64)| at(mib).admits(kib << 10, kib << 10, [40 << 20].into_iter());
+    assert_eq!([(71, 100), (73, 100), (77, 10), (79, 10)].map(admits), [true, false, true, false]);
 }
 
 #[test]

@@ -1,8 +1,10 @@
 //! Tests that a follower catches up from a snapshot when the entries that it needs are purged.
 
+use std::time::Duration;
+
 use antfarm_replication::Gap;
 
-use crate::harness::{Cluster, TEST_TIMEOUT, eventually, propose};
+use crate::harness::{Cluster, TEST_TIMEOUT, address, eventually, propose};
 
 #[tokio::test(start_paused = true)]
 async fn a_follower_that_was_down_catches_up_by_snapshot() {
@@ -67,15 +69,17 @@ async fn a_leader_keeps_a_longer_but_bounded_log_while_a_follower_installs_its_s
     }
     let first = replica.status().snapshot_index.0;
 
+    // The follower's replies are delayed, so that the transfer takes a while.
     cluster.start(behind).await.expect("it comes back");
-    cluster.storages[&behind].engine.hold(true);
-    tokio::time::sleep(std::time::Duration::from_secs(2)).await;
+    eventually("it has the snapshot", async || {
+        cluster.switch.stall(&address(behind), Duration::from_millis(800));
+        (cluster.replicas[&behind].status().snapshot_index.0 == first).then_some(())
+    })
+    .await;
     while cluster.commit().await.0 < 4 * first {}
     assert_eq!(replica.status().snapshot_index.0, first, "the follower still needs the entries after it");
     while cluster.commit().await.0 < 6 * first {}
     eventually("the next snapshot", async || (replica.status().snapshot_index.0 > first).then_some(())).await;
-
-    cluster.storages[&behind].engine.hold(false);
     cluster.assert_converges(cluster.commit().await).await;
     cluster.shutdown().await;
 }

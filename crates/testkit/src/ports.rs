@@ -10,9 +10,6 @@ use crate::lock::Lock;
 use crate::seed::random_seed;
 use crate::{Random, wait_until};
 
-/// The first block's base port. Blocks lie below the ephemeral range, so that no outgoing connection can take a port
-/// while its daemon is down.
-const FIRST: u16 = 20_000;
 /// The distance between base ports. A block uses offsets 1 to 4 for HTTP and 101 to 104 for Raft. Since 100 is 4 modulo
 /// 8, one block's Raft ports never collide with another's HTTP ports.
 const STRIDE: u16 = 8;
@@ -36,12 +33,16 @@ pub struct Ports {
 }
 
 impl Ports {
+    /// The first block's base port. Blocks lie below the ephemeral range, and above the ports that drills and benchmarks
+    /// choose, so that neither can take a port while its daemon is down.
+    pub const FIRST_BASE: u16 = 20_000;
+
     /// Reserves a block whose ports are all free.
     pub fn take() -> Self {
         let mut random = Random::new(random_seed());
         wait_until("a free block of ports", TIMEOUT, || {
             let block = random.in_range(0..BLOCKS);
-            let base = FIRST + STRIDE * u16::try_from(block)?;
+            let base = Self::FIRST_BASE + STRIDE * u16::try_from(block)?;
             let lock = Lock::try_take(&format!("ports-{base}")).context("another test has the block")?;
             let ports = Self { base, _lock: lock };
             for queen in 1..=JOINING_QUEEN {

@@ -22,7 +22,7 @@ from antfarm.client import Client
 from antfarm.client._settings import VARIABLES, dev_environments
 from antfarm.errors import DevClusterError, UnavailableError
 
-_BASE_PORTS = range(12_000, 27_000)  # below the ephemeral range
+_BASE_PORTS = range(12_000, 19_700)  # the range of `antfarm drill --local`, below the ephemeral ports
 _RAFT_PORT_OFFSET = 100
 _MAX_PORT_TRIES = 50
 _MAX_STARTS = 3

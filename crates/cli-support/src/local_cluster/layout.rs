@@ -94,8 +94,8 @@ impl From<Engine> for EngineKind {
     }
 }
 
-/// Base ports for temporary clusters, below the ephemeral range.
-const FREE_PORTS: Range<u16> = 12_000..27_000;
+/// Base ports for temporary clusters, below the ephemeral range and the ports that `antfarm-testkit` reserves.
+const FREE_PORTS: Range<u16> = 12_000..19_700;
 
 /// How many random base ports are tried before giving up.
 const PORT_TRIES: u32 = 50;
@@ -423,6 +423,15 @@ mod tests {
     use antfarm_env::SystemEnvironment;
 
     use super::*;
+
+    #[test]
+    fn random_ports_are_below_those_of_test_clusters() {
+        let highest = Layout { queens: RAFT_OFFSET, relayed: true, base_port: FREE_PORTS.end, ..Layout::default() };
+        for address in highest.addresses() {
+            let address: std::net::SocketAddr = address.parse().expect("it is an address");
+            assert!(address.port() <= antfarm_testkit::Ports::FIRST_BASE, "{address}");
+        }
+    }
 
     #[tokio::test]
     async fn random_ports_are_refused_to_another_cluster_before_any_queen_listens() {

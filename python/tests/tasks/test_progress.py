@@ -18,3 +18,12 @@ def test_a_run_that_is_held_for_memory_says_so_once(held, capsys):
         counts = {"ready": 0, "assigned": 0, "running": running, held: 1}
         progress.explain({"id": "g", "state": "running", "nodes": counts})
         assert capsys.readouterr().err == expected
+
+
+def test_a_run_that_waits_asks_less_and_less_often_until_it_moves():
+    asked = []
+    progress = Progress(SimpleNamespace(nodes=lambda *_, **__: asked.append(check) or iter([])), is_shown=False)
+    for check in range(1, 103):
+        counts = {"ready": 0, "assigned": 0, "running": 0, "waiting": 2 if check <= 100 else 1}
+        progress.explain({"id": "g", "state": "running", "nodes": counts})
+    assert asked == [1, 2, 4, 8, 16, 32, 64, 101, 102]

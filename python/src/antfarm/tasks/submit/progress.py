@@ -25,6 +25,8 @@ class Progress:
         self.interval = DRAW_SECONDS if is_shown else CHECK_SECONDS
         self.started = self.checked = monotonic()
         self.width = 0
+        self.counts: object = None
+        self.unchanged_checks = 0
         self.noticed: set[str] = set()
 
     def update(self, report: views.GraphReport) -> None:
@@ -59,7 +61,11 @@ class Progress:
                 self.notice(node, f"{node} has an unknown outcome; see `antfarm node explain {node}`.")
         if report["state"] == "paused":
             self.notice("paused", f"{graph} is paused.")
-        if counts["assigned"] + counts["running"]:
+        self.unchanged_checks = self.unchanged_checks + 1 if counts == self.counts else 1
+        self.counts = counts
+        # A run without ready nodes may wait for days, so the time between its questions doubles.
+        is_due = counts["ready"] or self.unchanged_checks.bit_count() == 1
+        if counts["assigned"] + counts["running"] or not is_due:
             return
         if first := next(self.client.nodes(graph, state="ready" if counts["ready"] else "waiting"), None):
             why = self.client.explain(graph, first["id"])

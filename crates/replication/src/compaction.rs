@@ -68,17 +68,23 @@ struct Progress {
     catching_up_until: Duration,
 }
 
-/// Counts a snapshot as being sent. Its follower then gets as long again for the entries after it.
+/// Counts a snapshot as being sent.
 pub(crate) struct Sending<'a> {
     compaction: &'a Compaction,
     began: Duration,
 }
 
+impl Sending<'_> {
+    /// Gives the follower as long again for the entries after the snapshot.
+    pub(crate) fn installed(self) {
+        let (now, mut progress) = (self.compaction.0.env.monotonic(), self.compaction.progress());
+        progress.catching_up_until = progress.catching_up_until.max(now + now.saturating_sub(self.began));
+    }
+}
+
 impl Drop for Sending<'_> {
     fn drop(&mut self) {
-        let (now, mut progress) = (self.compaction.0.env.monotonic(), self.compaction.progress());
-        progress.sending -= 1;
-        progress.catching_up_until = progress.catching_up_until.max(now + now.saturating_sub(self.began));
+        self.compaction.progress().sending -= 1;
     }
 }
 
@@ -209,5 +215,24 @@ impl Compaction {
 
     fn progress(&self) -> MutexGuard<'_, Progress> {
         self.0.progress.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use antfarm_env::SystemEnvironment;
+    use antfarm_storage::MemoryDisk;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn a_failed_transfer_keeps_no_longer_log() {
+        let files = SnapshotFiles::open(Arc::new(MemoryDisk::new()), "/snapshots".as_ref()).expect("it is in memory");
+        let compaction = Compaction::new(Env::new(SystemEnvironment::current()), files);
+        let sending = compaction.sending();
+        assert_eq!(compaction.due_bytes(100), 400);
+        drop(sending);
+        assert_eq!(compaction.due_bytes(100), 100);
+        assert_eq!(compaction.progress().catching_up_until, Duration::ZERO);
     }
 }

@@ -134,7 +134,7 @@ impl Network {
             Some(repairs) => Request::SnapshotBeginV3(SnapshotHead::from(&meta), repairs),
         };
         self.snapshot_step(begin).await?;
-        let _sending = self.compaction.sending();
+        let sending = self.compaction.sending();
         let (mut bytes, mut crc) = (0, 0);
         while let Some(chunk) =
             may_block(|| reader.get_mut().next_chunk()).map_err(|error| self.unreadable(&io::Error::other(error)))?
@@ -146,6 +146,7 @@ impl Network {
         let end = SnapshotEndV1 { vote: vote.into(), bytes, crc };
         let answer = self.snapshot_step(Request::SnapshotEnd(end)).await?;
         let Response::Installed { vote } = answer else { return Err(unexpected().into()) };
+        sending.installed();
         Ok(SnapshotResponse::new(vote.into()))
     }
 

@@ -251,7 +251,7 @@ impl Attempts {
                 let assign = Arc::unwrap_or_clone(assign);
                 match directory {
                     Some(_) => self.table.add_staged(Staged { assign, since: self.now, outputs, download: None }),
-                    None => self.table.enqueue(assign, self.now, false),
+                    None => self.table.enqueue(assign, self.now),
                 }
                 self.accepted.retain(|accepted| *accepted != attempt);
                 has_requeued = true;

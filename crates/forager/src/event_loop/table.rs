@@ -190,9 +190,13 @@ impl AttemptTable {
         (taken - self.queued.iter().sum::<u32>(), of_class - self.queued[class.index()])
     }
 
-    /// Queues an attempt, or replaces the assignment of one that is queued or staged. `is_prefetched` refers to the
-    /// automatic prefetch, whose short attempts may overtake each other.
-    pub(super) fn enqueue(&mut self, assign: Assign, now: Duration, is_prefetched: bool) {
+    /// Queues an attempt, or replaces the assignment of one that is queued or staged.
+    pub(super) fn enqueue(&mut self, assign: Assign, now: Duration) {
+        self.enqueue_as(assign, now, false);
+    }
+
+    /// `is_prefetched` refers to the automatic prefetch, whose short attempts may overtake each other.
+    pub(super) fn enqueue_as(&mut self, assign: Assign, now: Duration, is_prefetched: bool) {
         if let Some(staged) = self.staged.get_mut(&assign.attempt) {
             (staged.assign, staged.since) = (assign, now);
             return;

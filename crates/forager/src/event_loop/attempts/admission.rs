@@ -40,7 +40,7 @@ impl Attempts {
             AttemptState::Ended(report) => cluster.sessions().report_to_leader(report),
             AttemptState::Confirmed => {}
             AttemptState::Unstarted => {
-                self.table.enqueue(assign, self.now, false);
+                self.table.enqueue(assign, self.now);
                 self.fill_slots(cluster)?;
             }
             AttemptState::New if has_capacity => self.admit(assign, draining, cluster)?,
@@ -78,7 +78,7 @@ impl Attempts {
         let is_prefetched = self.prefetcher.is_some()
             && self.table.taken(assign.work.class).0 >= self.config.slots
             && !self.announced.needs_slot(&assign.attempt);
-        self.table.enqueue(assign, self.now, is_prefetched);
+        self.table.enqueue_as(assign, self.now, is_prefetched);
         Ok(())
     }
 

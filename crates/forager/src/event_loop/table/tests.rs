@@ -33,8 +33,8 @@ fn assign(fence: u64, effects: EffectClass) -> Assign {
 #[test]
 fn the_attempt_table_updates_its_counts_and_digest_when_attempts_are_added_and_removed() {
     let mut table = AttemptTable::default();
-    table.enqueue(assign(1, EffectClass::Guarded), Duration::ZERO, false);
-    table.enqueue(assign(1, EffectClass::Guarded), Duration::ZERO, false);
+    table.enqueue(assign(1, EffectClass::Guarded), Duration::ZERO);
+    table.enqueue(assign(1, EffectClass::Guarded), Duration::ZERO);
     assert_eq!(table.taken(CostClass::Model), (1, 1), "a repeated assignment is queued once");
     let queued = table.dequeue(&attempt(1)).expect("it was held");
     table.add_running(queued, None, 0, Duration::ZERO, false);
@@ -51,7 +51,7 @@ fn the_attempt_table_updates_its_counts_and_digest_when_attempts_are_added_and_r
 fn unstarted_attempts_keep_the_order_of_their_first_arrival() {
     let mut table = AttemptTable::default();
     for (second, fence) in (0..).zip([7, 3, 7, 5]) {
-        table.enqueue(assign(fence, EffectClass::Pure), Duration::from_secs(second), true);
+        table.enqueue_as(assign(fence, EffectClass::Pure), Duration::from_secs(second), true);
     }
     let order: Vec<_> = table.unstarted().map(|(assign, since)| (assign.attempt.fence.0, since.as_secs())).collect();
     assert_eq!(order, [(7, 0), (3, 1), (5, 3)]);
@@ -63,7 +63,7 @@ fn queue_of(arrivals: &str) -> String {
     for (fence, letter) in (0..).zip(arrivals.bytes()) {
         let attempt = AttemptRef { graph: GraphNo(letter.into()), ..attempt(fence) };
         let assign = Assign { attempt, ..assign(fence, EffectClass::Pure) };
-        table.enqueue(assign, Duration::ZERO, letter.is_ascii_lowercase());
+        table.enqueue_as(assign, Duration::ZERO, letter.is_ascii_lowercase());
     }
     let letters = table.unstarted().map(|(assign, _)| u8::try_from(assign.attempt.graph.0).expect("it is a letter"));
     letters.map(char::from).collect()

@@ -171,11 +171,9 @@ async fn run(start: Start, context: &Context, dir: &Path, sentry: Option<Sentry>
             return (ExitReport::not_started(format!("cannot create the program's pipes: {error}"), None), sentry);
         }
     };
-    let mut sentry = match sentry.map_or_else(|| spawn(context, dir), Ok) {
+    let mut sentry = match reuse_or_spawn(sentry, context, dir) {
         Ok(sentry) => sentry,
-        Err(error) => {
-            return (ExitReport::not_started(format!("cannot start a sentry: {error}"), None), None);
-        }
+        Err(reason) => return (ExitReport::not_started(reason, None), None),
     };
     let secrets = secrets_of(&start, context);
     let mut output = Output::new(start.output_bytes, context.options.rules.output, &secrets);
@@ -233,6 +231,11 @@ fn create_group(Context { group, options, .. }: &Context) -> io::Result<()> {
 fn secrets_of(start: &Start, context: &Context) -> Secrets {
     let secrets = start.environment.iter().filter(|(name, _)| context.options.secret_variables.contains(name));
     Secrets::new(secrets.map(|(_, value)| value.as_str()))
+}
+
+/// The error is the reason for the user.
+fn reuse_or_spawn(idle: Option<Sentry>, context: &Context, dir: &Path) -> Result<Sentry, String> {
+    idle.map_or_else(|| spawn(context, dir), Ok).map_err(|error| format!("cannot start a sentry: {error}"))
 }
 
 /// Starts a sentry.

@@ -85,6 +85,16 @@ async fn an_ordinary_program_waits_in_the_keeper_like_a_persistent_attempt() {
     check_return(|assign| Arc::make_mut(&mut assign.work).tool = name("once")).await;
 }
 
+#[tokio::test]
+async fn an_attempt_that_the_keeper_returns_is_not_counted_as_a_call() {
+    let mut farm = busy("3").await;
+    let assign = farm.next(("t", "null"), Pure, "touch ran");
+    farm.session.send([assign]).await;
+    while !matches!(farm.session.receive().await, ForagerMessage::Returned(_)) {}
+    let mut status = farm.forager.as_ref().expect("it runs").watch();
+    assert_eq!(status.wait_for(|status| status.running == 2).await.expect("it runs").calls.number, 16 + 2);
+}
+
 async fn check_return(change: fn(&mut Assign)) {
     let mut farm = busy("3").await;
     assert!(is_launched(&mut farm, change).await);

@@ -17,7 +17,7 @@ use antfarm_model::MAX_BUNDLE_BYTES;
 use tokio::sync::mpsc;
 
 use super::meter::{Meter, on_thread};
-use super::{Context, Report, Sentry, create_group, secrets_of, shut_down, spawn, watch};
+use super::{Context, Report, Sentry, create_group, reuse_or_spawn, secrets_of, shut_down, watch};
 use crate::attempt::{ExitReport, Start, WorkerBundle};
 use crate::cgroup::AttemptGroup;
 use crate::keeper::server::call::Call;
@@ -56,8 +56,7 @@ pub(in crate::keeper::server) struct WorkerCalls {
     pub(in crate::keeper::server) stopper: Stopper,
 }
 
-/// Runs a worker to its end. Returns the sentry if it can be reused, so that a worker that crashes at each start costs no
-/// more than a program that fails.
+/// Runs a worker to its end. Returns the sentry if it can be reused.
 pub(super) async fn supervise_worker(
     start: Start,
     context: Context,
@@ -99,10 +98,7 @@ async fn run(
     create_group(context).map_err(|error| error.to_string())?;
     let (secrets, meter) = (secrets_of(&start, context), Meter::new(context, dir));
     let (link, ends) = Link::open(&secrets).map_err(|error| format!("cannot create the worker's pipes: {error}"))?;
-    let mut sentry = idle
-        .take()
-        .map_or_else(|| spawn(context, dir), Ok)
-        .map_err(|error| format!("cannot start a sentry: {error}"))?;
+    let mut sentry = reuse_or_spawn(idle.take(), context, dir)?;
     start.command.splice(..0, REDIRECT.map(str::to_owned));
     start.environment.extend(VARIABLES.map(|(name, value)| (name.to_owned(), value.to_owned())));
     let (id, mut session) = (sentry.id, Session::new(context, &stopper, &secrets, &meter, link, first));

@@ -90,6 +90,6 @@ impl Leader {
         let room = Room { limit: LIMIT, used, attempt_bytes: 64, attempts: state.open_count() as u64 };
         self.in_flight.room = Some(room);
         let newest = state.graphs_from(GraphNo(0)).last().filter(|_| state.follows(Rule::MemoryBudget));
-        newest.and_then(|graph| room.failure(graph, 0)).into_iter().chain(room.backlog_command(state)).collect()
+        newest.and_then(|graph| room.failure(graph, 0)).into_iter().chain(room.backlog_commands(state)).collect()
     }
 }

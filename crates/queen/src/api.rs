@@ -18,12 +18,10 @@ use self::http::{authenticate, authorize, download, forward, locks, once};
 use self::resources::cluster::{backup, digest};
 use self::resources::nodes::{files::listings::Listings, logs};
 use self::resources::{archive, bundles, store::prune};
+use crate::capacity::Buffer;
 use crate::shared::Shared;
 
 pub(crate) use http::server::serve;
-
-/// Maximum total size of the buffered request bodies, in KiB. Further requests with a body are refused.
-const MAX_BODIES_KIB: usize = 256 << 10;
 
 /// Bodies larger than this are parsed and hashed on a blocking thread.
 const MAX_INLINE_BYTES: usize = 256 << 10;
@@ -95,16 +93,16 @@ impl Api {
             bootstrap_token: shared.options.bootstrap_token_sha256.as_ref().and_then(|hash| hash.parse().ok()),
             token_lookups: Arc::new(Semaphore::new(authenticate::MAX_TOKEN_LOOKUPS)),
             refusal_log: authorize::RefusalLog::default(),
+            listings: Listings::new(Buffer::Listings.max_bytes(shared.capacity.memory_bytes())),
             shared,
             backups: Arc::new(Semaphore::new(backup::MAX_BACKUPS)),
-            bodies: Arc::new(Semaphore::new(MAX_BODIES_KIB)),
+            bodies: Arc::new(Semaphore::new(Buffer::RequestBodies.max_bytes(None) >> 10)),
             large_graphs: Arc::new(Semaphore::new(MAX_LARGE_GRAPHS)),
             large_views: Arc::new(Semaphore::new(MAX_LARGE_VIEWS)),
             uploads: Arc::new(Semaphore::new(MAX_UPLOADS)),
             bundle_uploads: Arc::new(Semaphore::new(bundles::MAX_BUNDLE_UPLOADS)),
             downloads: Arc::new(Semaphore::new(download::MAX_DOWNLOADS)),
             prunes: Arc::new(Semaphore::new(prune::MAX_PRUNES)),
-            listings: Listings::new(),
             archive_reads: Semaphore::new(archive::MAX_ARCHIVE_READS),
             archived_graphs: archive::lookup::LoadedGraphs::default(),
             stored_log_reads: Arc::new(Semaphore::new(logs::MAX_STORED_READS)),

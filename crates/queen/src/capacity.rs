@@ -2,10 +2,12 @@
 //!
 //! Every queen measures its resources (`sampler.rs`) and reports them to the others. All queens store the same state,
 //! so the leader checks the size of its own copy against each report (`accounting.rs`). The scheduler's [`Room`]
-//! decides which graphs may use the memory that is left. Large temporary values take room in `budget.rs`.
+//! decides which graphs may use the memory that is left. Large temporary values take room in `budget.rs`, and
+//! `buffers.rs` sizes the queues and caches.
 
 mod accounting;
 mod budget;
+mod buffers;
 pub(crate) mod sampler;
 mod shortage;
 pub(crate) mod watermarks;
@@ -23,6 +25,7 @@ pub(crate) use self::accounting::LargeGraph;
 use self::accounting::{Accounting, Count, Measurement};
 use self::budget::Pool;
 pub(crate) use self::budget::{Allotment, Share};
+pub(crate) use self::buffers::Buffer;
 pub(crate) use self::shortage::{DISK_REMEDY, MEMORY_REMEDY, Shortage};
 use self::watermarks::{Demand, attempt_bytes};
 
@@ -53,7 +56,7 @@ pub(crate) struct Reservation {
     demand: Demand,
 }
 
-/// A state that exceeds every member's limit.
+/// A state that, with the reservations of its attempts, exceeds every member's limit.
 #[derive(Clone, Copy)]
 pub(crate) struct Overflow {
     pub(crate) index: LogIndex,
@@ -66,11 +69,15 @@ pub(crate) struct Overflow {
 
 impl Overflow {
     /// The room against which a graph is judged. A graph's need is extrapolated, and can be far too high while the graph
-    /// is small. Such a graph waits if retention of the other graphs will make room for it.
+    /// is small. Such a graph waits if retention, or the end of other graphs' attempts, will make room for it.
     pub(crate) fn room_for(self, graph: &LargeGraph) -> Room {
         let Self { room, ended_bytes, .. } = self;
         let others = ended_bytes.saturating_sub(if graph.has_ended { graph.bytes } else { 0 });
-        if graph.bytes > room.limit / 2 { room } else { Room { used: room.used.saturating_sub(others), ..room } }
+        if graph.bytes > room.limit / 2 {
+            room
+        } else {
+            Room { used: room.used.saturating_sub(others), attempts: 0, ..room }
+        }
     }
 }
 
@@ -173,12 +180,13 @@ impl Capacity {
         ))
     }
 
-    /// The last measurement, if the state exceeds every member's limit.
+    /// The last measurement, if the state and its reservations exceed every member's limit.
     pub(crate) fn overflow(&self) -> Option<Overflow> {
         let limit = self.highest_limit()?;
-        let Measurement { index, state_bytes: used, graph_bytes, ended_bytes, .. } = self.accounting().measured;
-        let room = Room { limit, used, attempt_bytes: 0, attempts: 0 };
-        (used > limit).then_some(Overflow { index, room, unowned_bytes: used - graph_bytes, ended_bytes })
+        let accounting = self.accounting();
+        let Measurement { index, state_bytes: used, graph_bytes, ended_bytes, .. } = accounting.measured;
+        let room = Room { limit, used, attempt_bytes: accounting.attempt_bytes, attempts: accounting.attempts };
+        room.is_short().then_some(Overflow { index, room, unowned_bytes: used - graph_bytes, ended_bytes })
     }
 
     /// The graphs that are not small, the largest last, if the state is nearly full.

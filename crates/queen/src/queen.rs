@@ -17,8 +17,8 @@ use tokio::sync::{Notify, oneshot, watch};
 
 use crate::alarms::{self, Alarms};
 use crate::api;
-use crate::capacity::Capacity;
 use crate::capacity::sampler::Sampler;
+use crate::capacity::{Buffer, Capacity};
 use crate::config::{QueenConfig, QueenOptions};
 use crate::events::Events;
 use crate::faults::{Faults, ProcessFault};
@@ -114,6 +114,7 @@ impl Queen {
         let snapshots = config.data_dir.join(SNAPSHOTS);
         let (log, files, clock) = (engine.clone(), disk.clone(), env.clone());
         log.time_syncs(Box::new(move || clock.monotonic()));
+        log.limit_memory(Buffer::Log.max_bytes(env.memory_limit()));
         let faults = Faults::new(env.clone());
         let (names, peers, net) = (net.clone(), faults.raft_network(net.clone()), faults.http_network(net));
         let tls = options.start_tls(&env, &config);
@@ -153,7 +154,7 @@ fn start_services(
         let http_address = listener.local_address();
         let metrics = Metrics::default();
         let (proposal_queue, requests) = ProposalQueue::new();
-        let (sessions, session_events) = Sessions::new();
+        let (sessions, session_events) = Sessions::new(Buffer::ForagerMessages.max_bytes(env.memory_limit()));
         let history = history::Recorder::default();
         let events = Events::start(&env, &replica, metrics.clone(), history.clone());
         let liveness = RwLock::new(None);

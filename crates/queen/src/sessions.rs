@@ -36,9 +36,6 @@ pub(crate) use transfer::Transfer;
 /// Maximum number of events queued for the leader task. Sessions stop reading while the queue is full.
 pub(crate) const MAX_QUEUED_EVENTS: usize = 4_096;
 
-/// Limit on the total size of the queued messages.
-const MAX_QUEUED_KIB: usize = 64 << 10;
-
 /// Maximum number of batches queued for one session. A session that exceeds this is closed.
 const MAX_UNSENT: usize = 1_024;
 
@@ -66,7 +63,7 @@ pub(crate) enum SessionEvent {
     Prefetch(SessionId, antfarm_protocol::Prefetch),
     /// The forager has stopped cleanly.
     Goodbye(SessionId, Goodbye),
-    /// The forager sent messages. The permit counts them against `MAX_QUEUED_KIB` until they are handled.
+    /// The forager sent messages. The permit counts them against the queue's size until they are handled.
     Received(SessionId, Vec<ForagerMessage>, OwnedSemaphorePermit),
     /// The forager sent a result in which it masked a secret.
     MaskedResult(SessionId, MaskedResult, OwnedSemaphorePermit),
@@ -142,6 +139,8 @@ pub(crate) struct Sessions {
     pub(crate) renewals: Arc<Renewals>,
     pub(crate) presence: Arc<Presence>,
     events: mpsc::Sender<SessionEvent>,
+    /// Limit on the total size of the queued messages.
+    max_kib: usize,
     free_kib: Arc<Semaphore>,
     next: Arc<std::sync::atomic::AtomicU64>,
     /// The channels of the open sessions, for reporting their lengths.
@@ -150,21 +149,25 @@ pub(crate) struct Sessions {
 
 impl Sessions {
     /// Returns the handle and the receiver of all session events.
-    pub(crate) fn new() -> (Self, mpsc::Receiver<SessionEvent>) {
+    pub(crate) fn new(max_bytes: usize) -> (Self, mpsc::Receiver<SessionEvent>) {
         let (events, receiver) = mpsc::channel(MAX_QUEUED_EVENTS);
-        let free_kib = Arc::new(Semaphore::new(MAX_QUEUED_KIB));
+        let max_kib = max_bytes >> 10;
+        let free_kib = Arc::new(Semaphore::new(max_kib));
         let (renewals, presence) = Default::default();
-        (Self { renewals, presence, events, free_kib, next: Arc::default(), senders: Arc::default() }, receiver)
+        (
+            Self { renewals, presence, events, max_kib, free_kib, next: Arc::default(), senders: Arc::default() },
+            receiver,
+        )
     }
 
     /// The lengths of the incoming queue and of the longest outgoing one.
     pub(crate) fn queues(&self) -> [QueueLength; 3] {
         let senders = self.senders.lock().unwrap_or_else(PoisonError::into_inner);
         let longest = senders.iter().filter_map(mpsc::WeakSender::upgrade).map(|sender| queue_length(&sender)).max();
-        let kib = MAX_QUEUED_KIB.saturating_sub(self.free_kib.available_permits());
+        let kib = self.max_kib.saturating_sub(self.free_kib.available_permits());
         [
             QueueLength { name: "forager messages", length: queue_length(&self.events), limit: MAX_QUEUED_EVENTS },
-            QueueLength { name: "KiB of forager messages", length: kib, limit: MAX_QUEUED_KIB },
+            QueueLength { name: "KiB of forager messages", length: kib, limit: self.max_kib },
             QueueLength { name: "batches to a forager", length: longest.unwrap_or(0), limit: MAX_UNSENT },
         ]
     }
@@ -191,7 +194,7 @@ impl Sessions {
 
     /// Waits until the queue has room for `bytes`, and reserves that room.
     async fn reserve(&self, bytes: usize) -> OwnedSemaphorePermit {
-        let kib = bytes.div_ceil(1 << 10).min(MAX_QUEUED_KIB);
+        let kib = bytes.div_ceil(1 << 10).min(self.max_kib);
         let permit = self.free_kib.clone().acquire_many_owned(u32::try_from(kib).unwrap_or(u32::MAX)).await;
         permit.expect("it is never closed")
     }

@@ -107,6 +107,10 @@ impl LogEngine for WatchedEngine {
         self.engine.queue()
     }
 
+    fn limit_memory(&self, bytes: usize) {
+        self.engine.limit_memory(bytes);
+    }
+
     fn stall_on_lost_files(&self) {
         self.engine.stall_on_lost_files();
     }

@@ -180,7 +180,8 @@ pub enum Command {
     /// Replaces the replicated settings. Needs feature level 2. If the lease terms change, the proposer must grant no
     /// lease under the old terms afterwards.
     Configure(Box<Settings>),
-    /// Lowers the work budget, for small queens and so that simulations reach the backlog with small graphs. Needs feature level 2.
+    /// Lowers the work budget, for small queens and so that simulations reach the backlog with small graphs.
+    /// Needs feature level 2.
     SetWorkBudget {
         /// The new budget, clamped to between 1 and [`State::DEFAULT_WORK_BUDGET`](crate::State::DEFAULT_WORK_BUDGET).
         units: u32,

@@ -139,6 +139,10 @@ pub trait LogEngine: Send + Sync + 'static {
     /// is room.
     fn queue(&self) -> QueueLength;
 
+    /// Lowers the bounds of the write queue and of the cached records, which include the queued ones, to `bytes`.
+    #[doc(hidden)]
+    fn limit_memory(&self, _bytes: usize) {}
+
     /// From now on, a write that finds its files gone stalls instead of failing, and reads keep working. A failure would
     /// stop the process, whose memory may then hold the only copy of the data. [`LogEngine::check_files`] reports it.
     #[doc(hidden)]

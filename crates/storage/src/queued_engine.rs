@@ -28,8 +28,8 @@ pub(crate) const RECENT_BYTES: usize = 16 << 20;
 /// [`SegmentEngine::open`](crate::SegmentEngine::open).
 ///
 /// It uses group commit: the changes queued during one write form the next group and share one sync, after which their
-/// callbacks run in order. Callers block while 64 MiB are queued or being written. That also blocks the thread of an
-/// asynchronous caller, until the disk makes progress or the engine fails.
+/// callbacks run in order. Callers block while 64 MiB (less on a small queen) are queued or being written. That also
+/// blocks the thread of an asynchronous caller, until the disk makes progress or the engine fails.
 ///
 /// Dropping it writes the queued changes, runs their callbacks and closes the files. An engine without a writer thread
 /// writes only in [`QueuedEngine::write_queued`], and loses its queue when dropped, like a killed process.
@@ -163,7 +163,13 @@ impl LogEngine for QueuedEngine {
     }
 
     fn queue(&self) -> QueueLength {
-        queue_length(self.queue.state().bytes)
+        let state = self.queue.state();
+        QueueLength { limit: state.max_bytes, ..queue_length(state.bytes) }
+    }
+
+    fn limit_memory(&self, bytes: usize) {
+        let mut state = self.queue.state();
+        state.max_bytes = bytes.clamp(1, state.max_bytes);
     }
 
     fn stall_on_lost_files(&self) {

@@ -11,9 +11,6 @@ use super::entry::EntryEvents;
 /// Maximum number of buffered events. Beyond it, the oldest are evicted.
 const MAX_EVENTS: usize = 65_536;
 
-/// Maximum total size of the buffered events.
-const MAX_BYTES: usize = 16 << 20;
-
 /// A read stops at the first log entry boundary after this many events.
 const READ_EVENTS: usize = 512;
 
@@ -38,6 +35,7 @@ pub(super) struct Ring {
     entries: VecDeque<Arc<EntryEvents>>,
     events: usize,
     bytes: usize,
+    max_bytes: usize,
     /// The sequence number of the first buffered entry.
     first: u64,
     /// Events up to this log index may be missing.
@@ -45,13 +43,13 @@ pub(super) struct Ring {
 }
 
 impl Ring {
-    pub(super) fn new(floor: LogIndex) -> Self {
-        Self { entries: VecDeque::new(), events: 0, bytes: 0, first: 0, floor }
+    pub(super) fn new(floor: LogIndex, max_bytes: usize) -> Self {
+        Self { entries: VecDeque::new(), events: 0, bytes: 0, max_bytes, first: 0, floor }
     }
 
     /// Returns an empty ring in which every existing cursor fails with `Evicted`.
     pub(super) fn emptied(&self, floor: LogIndex) -> Self {
-        Self { first: self.first + self.entries.len() as u64 + 1, ..Self::new(floor) }
+        Self { first: self.first + self.entries.len() as u64 + 1, ..Self::new(floor, self.max_bytes) }
     }
 
     pub(super) fn push(&mut self, entry: EntryEvents) {
@@ -61,7 +59,7 @@ impl Ring {
         self.events += entry.len();
         self.bytes += entry.bytes();
         self.entries.push_back(Arc::new(entry));
-        while self.events > MAX_EVENTS || self.bytes > MAX_BYTES {
+        while self.events > MAX_EVENTS || self.bytes > self.max_bytes {
             let Some(oldest) = self.entries.pop_front() else { break };
             self.events -= oldest.len();
             self.bytes -= oldest.bytes();
@@ -78,7 +76,7 @@ impl Ring {
     pub(super) fn lengths(&self) -> [QueueLength; 2] {
         [
             QueueLength { name: "events", length: self.events, limit: MAX_EVENTS },
-            QueueLength { name: "bytes of events", length: self.bytes, limit: MAX_BYTES },
+            QueueLength { name: "bytes of events", length: self.bytes, limit: self.max_bytes },
         ]
     }
 
@@ -122,6 +120,8 @@ mod tests {
 
     use super::*;
 
+    const MAX_BYTES: usize = 16 << 20;
+
     fn entry(index: u64, graphs: &[&str]) -> EntryEvents {
         let removed = |id: &&str| Event::GraphRemoved { graph: GraphNo(1), id: Name::new(id).expect("a name") };
         EntryEvents::new(&Subjects::default(), LogIndex(index), &graphs.iter().map(removed).collect::<Vec<_>>())
@@ -134,7 +134,7 @@ mod tests {
 
     #[test]
     fn a_reader_gets_only_events_after_its_position() {
-        let mut ring = Ring::new(LogIndex(10));
+        let mut ring = Ring::new(LogIndex(10), MAX_BYTES);
         ring.push(entry(11, &["a", "b"]));
         ring.push(entry(13, &["c"]));
         let mut cursor = ring.after(LogIndex(11)).expect("it is kept");
@@ -146,7 +146,7 @@ mod tests {
 
     #[test]
     fn a_reader_that_starts_at_a_future_log_index_gets_only_events_after_that_index() {
-        let mut ring = Ring::new(LogIndex(10));
+        let mut ring = Ring::new(LogIndex(10), MAX_BYTES);
         let mut cursor = ring.after(LogIndex(12)).expect("it will come");
         ring.push(entry(12, &["known"]));
         assert!(texts(ring.read(&mut cursor)).is_empty());
@@ -156,14 +156,14 @@ mod tests {
 
     #[test]
     fn reading_from_before_the_oldest_buffered_event_returns_an_evicted_error() {
-        let ring = Ring::new(LogIndex(10));
+        let ring = Ring::new(LogIndex(10), MAX_BYTES);
         assert_eq!(ring.after(LogIndex(9)).err(), Some(Evicted { oldest: LogIndex(10) }));
         assert!(ring.after(LogIndex(10)).is_ok());
     }
 
     #[test]
     fn a_full_ring_drops_old_events_and_a_reader_that_missed_them_gets_an_evicted_error() {
-        let mut ring = Ring::new(LogIndex(0));
+        let mut ring = Ring::new(LogIndex(0), MAX_BYTES);
         let mut slow = ring.after(LogIndex(0)).expect("it is kept");
         for index in 1..=MAX_EVENTS as u64 + 10 {
             ring.push(entry(index, &["x"]));
@@ -179,7 +179,7 @@ mod tests {
 
     #[test]
     fn a_read_never_splits_the_events_of_an_entry() {
-        let mut ring = Ring::new(LogIndex(0));
+        let mut ring = Ring::new(LogIndex(0), MAX_BYTES);
         let many = READ_EVENTS + 100;
         ring.push(entry(1, &vec!["x"; many]));
         ring.push(entry(2, &["y"]));
@@ -190,7 +190,7 @@ mod tests {
 
     #[test]
     fn an_existing_cursor_gets_an_evicted_error_after_the_ring_is_emptied_and_skips_ahead() {
-        let mut ring = Ring::new(LogIndex(0));
+        let mut ring = Ring::new(LogIndex(0), MAX_BYTES);
         let mut cursor = ring.after(LogIndex(0)).expect("it is kept");
         ring = ring.emptied(LogIndex(50));
         assert_eq!(ring.read(&mut cursor), Err(Evicted { oldest: LogIndex(50) }));

@@ -22,8 +22,7 @@ use super::renderer::Renderer;
 use super::sessions::ActiveSessions;
 use super::{convert, task_files};
 
-/// Pause after a dispatch that used up its rendering budget or waits for the renderer, so that entries can be applied
-/// and messages handled.
+/// Pause after a dispatch that used up its rendering budget, so that entries can be applied and messages handled.
 const RESUME_AFTER: Duration = Duration::from_millis(1);
 
 /// Interval between checks whether a transfer of large arguments has ended.
@@ -41,7 +40,7 @@ pub(super) struct Dispatcher {
     /// forager.
     exhausted_at: Option<ForagerNo>,
     large_arguments: LargeArguments,
-    renderer: Renderer,
+    pub(super) renderer: Renderer,
     item_keys: ItemKeys,
     /// Whether an assignment of the last dispatch still waits for its large arguments, its idempotency key or room.
     awaits_transfer: bool,
@@ -134,7 +133,7 @@ impl Dispatcher {
 
     /// Time until the next dispatch, if the last one may have left assignments unsent.
     pub(super) fn resumes_in(&self) -> Option<Duration> {
-        let is_spent = self.exhausted_at.is_some() || self.item_keys.is_spent() || self.renderer.is_busy();
+        let is_spent = self.exhausted_at.is_some() || self.item_keys.is_spent();
         is_spent.then_some(RESUME_AFTER).or(self.awaits_transfer.then_some(TRANSFER_POLL))
     }
 

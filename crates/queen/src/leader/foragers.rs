@@ -405,6 +405,10 @@ impl Foragers {
         self.results.starts_due_in(&self.context.clock).into_iter().chain(self.dispatcher.resumes_in()).min()
     }
 
+    pub(super) async fn rendered(&mut self) {
+        self.dispatcher.renderer.finished().await;
+    }
+
     pub(super) fn queue_due_starts(&mut self, proposals: &mut Proposals) {
         self.results.queue_due_starts(&self.context.clock, proposals);
     }

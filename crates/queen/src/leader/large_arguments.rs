@@ -11,14 +11,8 @@ use antfarm_protocol::{Assign, Extension, JsonText, UseArgs, Work};
 use antfarm_scheduler::{AttemptId, Capability, GraphRecord};
 
 use super::connections::{Connection, Connections};
+use crate::capacity::Buffer;
 use crate::sessions::Transfer;
-
-/// No new transfer starts while the arguments in use take this much memory. Unused arguments are cached up to this
-/// size.
-const MAX_BYTES: usize = 128 << 20;
-
-/// The memory divided by this replaces `MAX_BYTES`, if that is less.
-const SHARE_OF_MEMORY: u64 = 32;
 
 /// Queen and forager release arguments that no assignment has used for this long.
 const MAX_IDLE: Span = Span(10_000);
@@ -110,9 +104,9 @@ impl LargeArguments {
         }
     }
 
+    /// No new transfer starts while the arguments in use take this much memory. Unused ones are cached up to this size.
     fn max_bytes(&self) -> usize {
-        let share = self.memory_bytes.and_then(|memory| usize::try_from(memory / SHARE_OF_MEMORY).ok());
-        share.unwrap_or(MAX_BYTES).min(MAX_BYTES)
+        Buffer::LargeArguments.max_bytes(self.memory_bytes)
     }
 
     fn intern(&mut self, text: &JsonText, now: Elapsed) -> Arc<JsonText> {
@@ -155,7 +149,7 @@ mod tests {
 
     #[test]
     fn a_small_queen_caches_fewer_arguments() {
-        let mut cache = LargeArguments { memory_bytes: Some(8 * SHARE_OF_MEMORY), ..LargeArguments::default() };
+        let mut cache = LargeArguments { memory_bytes: Some(256), ..LargeArguments::default() };
         for number in 1_000..1_010 {
             cache.intern(&JsonText::new(number.to_string()).expect("it is JSON"), Elapsed(0));
         }

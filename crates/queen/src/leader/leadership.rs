@@ -257,8 +257,13 @@ impl Leadership {
     }
 
     /// Waits until a proposal is applied or fails. Cancel safe.
-    pub(super) async fn next_settled(&mut self) -> Settled {
-        self.proposals.next_settled().await
+    /// Returns `None` instead if rendered arguments are ready for a [`flush`](Self::flush).
+    pub(super) async fn next_settled(&mut self) -> Option<Settled> {
+        tokio::select! {
+            biased;
+            () = self.foragers.rendered() => None,
+            settled = self.proposals.next_settled() => Some(settled),
+        }
     }
 
     pub(super) fn on_settled(
@@ -364,7 +369,7 @@ impl Leadership {
         let now = clock.now();
         // These commands go last, because answers are matched to items by position.
         let added = self.context.read(|state| {
-            let backlog = self.planner.in_flight().room.and_then(|room| room.backlog_command(state));
+            let backlog = self.planner.in_flight().room.map(|room| room.backlog_commands(state)).unwrap_or_default();
             backlog.into_iter().chain(state.needs_rewind(now.wall).then_some(Command::RewindWall))
         });
         let commands = items.iter().flat_map(|item| item.commands.iter().cloned()).chain(added).collect();

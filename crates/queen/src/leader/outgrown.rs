@@ -21,8 +21,10 @@ pub(super) async fn run(context: Context) {
         sleep(INTERVAL).await;
         let Some(overflow) = shared.capacity.overflow().filter(|it| it.index >= last_failure) else { continue };
         for large in shared.capacity.large_graphs().into_iter().rev() {
-            let (id, room) = (&large.id, overflow.room_for(&large));
+            let (id, mut room) = (&large.id, overflow.room_for(&large));
             let graph = context.read(|state| {
+                // The earlier count may include attempts of this graph that have ended since.
+                room.attempts = room.attempts.min(state.open_count() as u64);
                 let graph = state.graph_named(id.as_str()).filter(|graph| graph.finished_at.is_none())?;
                 state.shared_graph(graph.no).filter(|_| state.follows(Rule::MemoryBudget))
             });

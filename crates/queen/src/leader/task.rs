@@ -69,7 +69,7 @@ pub(crate) async fn run(shared: Shared, mut inputs: Inputs) {
             Ok(()) = members.changed() => Wakeup::MembersChanged,
             Some(result) = quorum_read.recv() => Wakeup::QuorumRead(result),
             _ = tick.tick() => Wakeup::Tick,
-            settled = next_settled(task.leadership.as_mut()) => Wakeup::Settled(settled),
+            settled = next_settled(task.leadership.as_mut()) => settled.map_or(Wakeup::FlushDue, Wakeup::Settled),
             () = tokio::time::sleep(flush_due_in.unwrap_or_default()), if flush_due_in.is_some() => Wakeup::FlushDue,
             _ = inputs.session_events.recv_many(&mut events, MAX_PER_ITERATION) => Wakeup::SessionEvents,
             Some(request) = inputs.requests.recv(), if task.accepts_requests() => Wakeup::Request(request),
@@ -96,7 +96,7 @@ pub(crate) async fn run(shared: Shared, mut inputs: Inputs) {
     task.step_down();
 }
 
-async fn next_settled(leadership: Option<&mut Leadership>) -> Settled {
+async fn next_settled(leadership: Option<&mut Leadership>) -> Option<Settled> {
     match leadership {
         Some(leadership) => leadership.next_settled().await,
         None => std::future::pending().await,

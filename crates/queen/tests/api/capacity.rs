@@ -224,6 +224,29 @@ async fn a_graph_whose_first_results_are_its_largest_waits_for_the_room_of_a_fin
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_larger_graph_that_is_stopping_does_not_keep_a_hopeless_one_from_failing() {
+    let settings = [("limits.state_bytes", "4MiB"), ("lease.ttl", "10m"), ("lease.heartbeat", "1m")];
+    let cluster = Cluster::of(1, &settings).await;
+    let (mut forager, _) = Forager::registered(&cluster, Hello { slots: 5, ..hello("f") }).await;
+    let mut stopping = nodes(2_250);
+    (1..10).for_each(|n| stopping[format!("n{n}")]["after"] = json!("n0"));
+    submit(&cluster, "stopping", stopping).await.expect("it fits");
+    forager.receive_until(assigned).await;
+    let client = cluster.client();
+    client.cancel("stopping").await.expect("it runs");
+    submit(&cluster, "hopeless", json!({"a": {"tool": "echo", "array": {"count": 100}}})).await.expect("it fits");
+    for _ in 0..25 {
+        for attempt in assignments(&mut forager).await {
+            succeed(&mut forager, attempt, 60_000).await;
+        }
+    }
+    assert_eq!(client.graph("hopeless").await.expect("it exists").state, "failed");
+    assert_eq!(client.graph("stopping").await.expect("it exists").finished_at, None);
+    let alarm = wait_until_raised(&cluster, 1, AlarmName::Quota, Some(1)).await;
+    assert!(alarm.message.contains("graph stopping takes"), "{alarm:?}");
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_state_far_above_the_limit_does_not_grow_and_can_be_emptied() {
     let mut cluster = Cluster::with_levels(&[FeatureLevel::V3], &[]).await;
     submit(&cluster, "filler", nodes(3_000)).await.expect("there is no limit");

@@ -97,3 +97,15 @@ async fn under_fair_a_small_graph_passes_the_unsent_assignments_of_a_bulky_one()
     }
     assert!(ahead <= 10, "{ahead}");
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_small_queen_has_smaller_buffers() {
+    let mut cluster = Cluster::of(1, &[]).await;
+    for (mib, expected) in [(384, [6 << 20, 6 << 10]), (8_192, [16 << 20, 64 << 10])] {
+        cluster.clocks.memory_bytes = Some(mib << 20);
+        cluster.restart_with(1, |_| ()).await;
+        let queues = cluster.queen(1).queues();
+        let limit = |name| queues.iter().find(|queue| queue.name == name).expect("it is listed").limit;
+        assert_eq!(["bytes of events", "KiB of forager messages"].map(limit), expected);
+    }
+}

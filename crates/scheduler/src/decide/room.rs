@@ -18,8 +18,8 @@ use crate::state::GraphRecord;
 /// knows that it may raise it again.
 const THROTTLED_WORK_BUDGET: u32 = 3;
 
-/// The work budget is the limit divided by this. A unit adds up to about 100 bytes, and the entries in flight are
-/// proposed before their growth is measured, so a larger budget could take the reserve of small graphs.
+/// The work budget is the limit divided by this. The entries in flight are proposed before their growth is measured,
+/// so a larger budget could take the reserve of small graphs.
 const BYTES_PER_WORK_UNIT: u64 = 4_096;
 
 /// The leader sets no lower budget except to throttle, and leaves alone a lower one that a simulation has set.
@@ -134,16 +134,21 @@ impl Room {
         self.held_backlogs(state).count() < state.core.backlog.tasks.len()
     }
 
-    /// The command that the next entry needs, so that it does not continue the backlog of held graphs, and grows the
-    /// others by little. Below feature level 4, only the whole backlog can be slowed down, which is done at the ceiling.
-    pub fn backlog_command(&self, state: &State) -> Option<Command> {
+    /// The commands that the next entry needs, so that it does not continue the backlog of held graphs, and grows the
+    /// others by little.
+    pub fn backlog_commands(&self, state: &State) -> Vec<Command> {
+        self.deferral(state).into_iter().chain(self.budget_change(state)).collect()
+    }
+
+    fn deferral(&self, state: &State) -> Option<Command> {
+        let held: BTreeSet<GraphNo> = self.held_backlogs(state).chain(self.held_parents(state)).collect();
+        (state.follows(Rule::MemoryBudget) && !held.is_empty())
+            .then(|| Command::Flow(Box::new(FlowCommand::Defer { graphs: held.into_iter().collect() })))
+    }
+
+    /// Below feature level 4, only the whole backlog can be slowed down, which is done at the ceiling.
+    fn budget_change(&self, state: &State) -> Option<Command> {
         let (can_defer, budget) = (state.follows(Rule::MemoryBudget), state.core.backlog.budget);
-        if can_defer && budget != THROTTLED_WORK_BUDGET {
-            let held: BTreeSet<GraphNo> = self.held_backlogs(state).chain(self.held_parents(state)).collect();
-            if !held.is_empty() {
-                return Some(Command::Flow(Box::new(FlowCommand::Defer { graphs: held.into_iter().collect() })));
-            }
-        }
         let throttles = !can_defer && !self.leaves(0) && self.held_backlogs(state).next().is_some();
         let units = if throttles { THROTTLED_WORK_BUDGET } else { self.work_budget() };
         let may_change = throttles || budget == THROTTLED_WORK_BUDGET || budget >= MIN_WORK_BUDGET;
@@ -157,9 +162,13 @@ impl Room {
 
     /// The command that fails a held graph which would not fit even alone. It waits for the graph's open attempts, so
     /// that their results are kept. `shared` is the part of the state that no graph owns. O(instances).
+    ///
+    /// The reservations of other graphs count up to an eighth of the limit. A busy cluster always has some, but larger
+    /// ones could hold a graph long before its need is known.
     pub fn failure(&self, graph: &GraphRecord, shared: u64) -> Option<Command> {
         let size = Size { bytes: graph.bytes() as u64, attempts: 0, is_ending: graph.is_ending() };
-        if graph.has_running() || (Self { attempts: 0, ..*self }).leaves(self.to_leave(size, Growth::Attempt)) {
+        let lasting = Self { used: self.committed().min(self.used + self.parts(4)), attempts: 0, ..*self };
+        if graph.has_running() || lasting.leaves(self.to_leave(size, Growth::Attempt)) {
             return None;
         }
         let needed = size.bytes + graph.expected_growth() + shared.min(self.parts(2));

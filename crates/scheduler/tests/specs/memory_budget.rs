@@ -34,7 +34,7 @@ fn lead(cluster: &mut Cluster, mut commands: Vec<Command>) {
     let mut in_flight = InFlight::default();
     in_flight.room = Some(room(cluster));
     commands.extend(cluster.decisions(&in_flight));
-    commands.extend(room(cluster).backlog_command(&cluster.state));
+    commands.extend(room(cluster).backlog_commands(&cluster.state));
     assert!(cluster.apply(commands).iter().all(Result::is_ok));
 }
 
@@ -95,6 +95,18 @@ fn a_graph_with_large_results_stops_at_the_limit_and_leaves_room_for_smaller_one
     assert_eq!(state_of(cluster, "held"), GraphState::Succeeded);
 }
 
+#[test]
+fn a_graph_that_cannot_fit_fails_beside_the_reservations_of_others_unless_they_are_large() {
+    let cluster = &mut cluster(FeatureLevel::V4);
+    submit_array(cluster, "large", 1_000);
+    run_with_large_results(cluster);
+    let graph = cluster.state.graph(GRAPH).expect("it exists");
+    let fails = |(percent, attempts): (u64, u64)| {
+        Room { limit: LIMIT * percent / 100, attempts, ..room(cluster) }.failure(graph, 0).is_some()
+    };
+    assert_eq!([(105, 0), (105, 10), (150, 1_000)].map(fails), [false, true, false]);
+}
+
 /// Starts 50 nodes whose 1,000 items all fail, and applies more entries than the limit has room for.
 fn mistyped(level: FeatureLevel) -> Cluster {
     let mut cluster = cluster(level);
@@ -131,18 +143,37 @@ fn below_feature_level_4_the_whole_backlog_stops_at_the_ceiling_until_the_graph_
     let refused = cluster.apply_one(failure(cluster, 1).expect("it can never fit"));
     assert_eq!(refused, Err(Refusal::UpgradeRequired { needed: FeatureLevel::V4, current: FeatureLevel::V3 }));
     lead(cluster, vec![Command::CancelGraph { graph: GRAPH }]);
-    assert_eq!(room(cluster).backlog_command(&cluster.state), Some(Command::SetWorkBudget { units: 4_096 }));
+    assert_eq!(room(cluster).backlog_commands(&cluster.state), [Command::SetWorkBudget { units: 4_096 }]);
+}
+
+#[test]
+fn the_first_entry_after_an_upgrade_of_a_full_cluster_both_holds_the_graph_and_sets_the_work_budget() {
+    let cluster = &mut mistyped(FeatureLevel::V3);
+    cluster.apply(vec![Command::RaiseFeatureLevel { level: FeatureLevel::V4 }]);
+    let defer = Command::Flow(Box::new(FlowCommand::Defer { graphs: vec![GRAPH] }));
+    let expected = [defer.clone(), Command::SetWorkBudget { units: 4_096 }];
+    assert_eq!(room(cluster).backlog_commands(&cluster.state), expected, "the budget was throttled");
+    cluster.apply(vec![defer, Command::SetWorkBudget { units: State::DEFAULT_WORK_BUDGET }]);
+    assert_eq!(room(cluster).backlog_commands(&cluster.state), expected, "the budget was the default");
+}
+
+#[test]
+fn a_unit_of_work_on_failing_items_adds_at_most_32_bytes() {
+    let Cluster { state, .. } = &mistyped(FeatureLevel::V4);
+    let (bytes, units) = (state.graph_bytes() as u64, state.total_work());
+    println!("{bytes} bytes for {units} units");
+    assert!(bytes <= 32 * units);
 }
 
 #[test]
 fn the_work_budget_follows_the_limit_unless_a_simulation_has_set_a_low_one() {
     let (cluster, set) = (&mut cluster(FeatureLevel::V4), |units| Command::SetWorkBudget { units });
     let command =
-        |cluster: &Cluster, mib: u64| Room { limit: mib << 20, ..room(cluster) }.backlog_command(&cluster.state);
-    let expected = [None, Some(set(16_384)), Some(set(State::DEFAULT_WORK_BUDGET))];
+        |cluster: &Cluster, mib: u64| Room { limit: mib << 20, ..room(cluster) }.backlog_commands(&cluster.state);
+    let expected = [vec![], vec![set(16_384)], vec![set(State::DEFAULT_WORK_BUDGET)]];
     assert_eq!([2, 64, 4_096].map(|mib| command(cluster, mib)), expected);
     cluster.apply(vec![set(128)]);
-    assert_eq!(command(cluster, 64), None);
+    assert_eq!(command(cluster, 64), []);
 }
 
 #[test]

@@ -10,6 +10,7 @@ use crate::error::StorageError;
 use crate::queued_engine::RECENT_BYTES;
 
 for_each_fixture! {
+    a_memory_limit_bounds_the_cache_but_not_the_size_of_a_record,
     nothing_is_acknowledged_before_the_sync_returned,
     an_empty_append_is_acknowledged_only_after_earlier_changes_are_durable,
     changes_queued_during_a_sync_share_the_next_sync,
@@ -107,6 +108,17 @@ fn evicted_records_are_read_from_disk_during_concurrent_appends_and_purges(fixtu
             seen = engine.bounds().last.unwrap_or(0);
         }
     });
+}
+
+fn a_memory_limit_bounds_the_cache_but_not_the_size_of_a_record(fixture: &impl Fixture) {
+    let engine = fixture.open().unwrap();
+    engine.limit_memory(250);
+    let all: Vec<_> = (0..).zip([1_000, 100, 100, 100]).map(|(index, bytes)| record(index, &vec![7; bytes])).collect();
+    for record in &all {
+        wait(|done| engine.append(vec![record.clone()], done)).unwrap();
+    }
+    assert_eq!((engine.queue().limit, engine.is_cached(1), engine.is_cached(2)), (250, false, true));
+    assert_eq!(engine.read(0, 4, usize::MAX).unwrap(), all);
 }
 
 /// Lets a test observe the start of each sync and choose its result.

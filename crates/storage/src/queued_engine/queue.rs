@@ -7,6 +7,7 @@ use crate::change::Change;
 use crate::engine::OnDurable;
 use crate::error::StorageError;
 use crate::queue_length::QueueLength;
+use crate::queued_engine::RECENT_BYTES;
 use crate::view::View;
 
 /// The queue size at which callers block. It holds about a second of writes on a slow disk, so callers block only if
@@ -37,8 +38,18 @@ pub(crate) struct State {
     waiting: Vec<Waiting>,
     /// The size of the changes that are queued or being written.
     pub(crate) bytes: usize,
+    /// `QUEUE_BYTES`, or a lower limit that also bounds the cached records.
+    pub(crate) max_bytes: usize,
     changes: u64,
+    /// The sequence number of the last change that was written.
+    written: u64,
     closing: bool,
+}
+
+impl State {
+    fn evict(&mut self) {
+        self.view.evict(RECENT_BYTES.min(self.max_bytes), self.written);
+    }
 }
 
 struct Waiting {
@@ -72,7 +83,9 @@ impl Queue {
             lost_files: None,
             waiting: Vec::new(),
             bytes: 0,
+            max_bytes: QUEUE_BYTES,
             changes: 0,
+            written: 0,
             closing: false,
         };
         Self { state: Mutex::new(state), filled: Condvar::new(), drained: Condvar::new() }
@@ -97,7 +110,7 @@ impl Queue {
         on_durable: OnDurable,
         make: impl FnOnce(&mut View, u64) -> Result<Change, StorageError>,
     ) {
-        let full = |state: &mut State| state.bytes >= QUEUE_BYTES && state.failure.is_none();
+        let full = |state: &mut State| state.bytes >= state.max_bytes && state.failure.is_none();
         let mut state = self.drained.wait_while(self.state(), full).unwrap_or_else(PoisonError::into_inner);
         let number = state.changes + 1;
         let change = match &state.failure {
@@ -108,6 +121,7 @@ impl Queue {
             Ok(change) => {
                 state.changes = number;
                 state.bytes += change.memory_bytes();
+                state.evict();
                 state.waiting.push(Waiting { change, on_durable });
                 drop(state);
                 self.filled.notify_one();
@@ -134,13 +148,14 @@ impl Queue {
         Work::Group(Group { changes, last, callbacks, bytes })
     }
 
-    /// Completes a group commit: evicts cached payloads beyond `recent_bytes` and runs the callbacks.
-    pub(crate) fn written(&self, group: Group, recent_bytes: usize) {
+    /// Completes a group commit: evicts the oldest cached payloads and runs the callbacks.
+    pub(crate) fn written(&self, group: Group) {
         let Group { changes, last, callbacks, bytes } = group;
         drop(changes);
         let mut state = self.state();
         state.bytes -= bytes;
-        state.view.evict(recent_bytes, last);
+        state.written = last;
+        state.evict();
         drop(state);
         self.drained.notify_all();
         for on_durable in callbacks {

@@ -5,7 +5,6 @@ use std::ops::ControlFlow;
 use crate::StorageError;
 use crate::acknowledged::Acknowledged;
 use crate::change::Change;
-use crate::queued_engine::RECENT_BYTES;
 use crate::queued_engine::queue::{Queue, Work};
 
 /// The engine-specific part of the writer.
@@ -43,7 +42,7 @@ impl WriteLoop {
             Work::Group(group) => {
                 let written = self.writer.write(&group.changes);
                 match written.and_then(|number| self.acknowledged.record(number)) {
-                    Ok(()) => queue.written(group, RECENT_BYTES),
+                    Ok(()) => queue.written(group),
                     Err(error) => {
                         queue.fail(Some(group), &error);
                         return ControlFlow::Break(());

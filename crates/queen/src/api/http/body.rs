@@ -12,6 +12,7 @@ use tokio::time::{Instant, timeout_at};
 use super::problem::{Kind, Problem};
 use crate::api::Api;
 use crate::api::resources::bundles;
+use crate::capacity::Buffer;
 
 /// How long a client may stop sending a body before the request fails.
 const BODY_TIMEOUT: Duration = Duration::from_mins(1);
@@ -90,10 +91,10 @@ impl Api {
         Ok(BufferedBody { bytes: bytes.freeze(), _permit: permit })
     }
 
-    /// Whether all bodies together take more than an eighth of this process's memory.
+    /// Whether all bodies together take more than their part of this process's memory.
     fn bodies_exceed_memory(&self) -> bool {
-        let buffered = (crate::api::MAX_BODIES_KIB - self.bodies.available_permits()) * KIB;
-        self.shared.capacity.memory_bytes().is_some_and(|memory| buffered as u64 > memory / 8)
+        let buffered = Buffer::RequestBodies.max_bytes(None) - self.bodies.available_permits() * KIB;
+        buffered > Buffer::RequestBodies.max_bytes(self.shared.capacity.memory_bytes())
     }
 
     fn reserve_kib(&self, kib: usize) -> Result<OwnedSemaphorePermit, Problem> {

@@ -15,9 +15,6 @@ use crate::api::http::locks::Locks;
 use crate::api::http::problem::Problem;
 use crate::api::resources::graphs::upload::acquire_permit;
 
-/// The memory of the cached listings. The latest one is kept even if it is larger.
-const MAX_BYTES: usize = 32 << 20;
-
 const MAX_LISTINGS: usize = 256;
 
 /// How long a listing is used. A listing never changes, but it can be lost from the store, which a list should show.
@@ -30,6 +27,8 @@ const MAX_READS: usize = 8;
 pub(crate) struct Listings {
     /// The least recently used first.
     cached: Mutex<VecDeque<Cached>>,
+    /// The memory of the cached listings. The latest one is kept even if it is larger.
+    max_bytes: usize,
     locks: Locks<Outputs>,
     reads: Arc<Semaphore>,
     pub(super) totals: Totals,
@@ -43,9 +42,10 @@ struct Cached {
 }
 
 impl Listings {
-    pub(crate) fn new() -> Self {
+    pub(crate) fn new(max_bytes: usize) -> Self {
         Self {
             cached: Mutex::default(),
+            max_bytes,
             locks: Locks::new(),
             reads: Arc::new(Semaphore::new(MAX_READS)),
             totals: Totals::default(),
@@ -85,7 +85,7 @@ impl Listings {
         let (bytes, listing) = (listing.entries.iter().map(memory_bytes).sum(), Arc::new(listing));
         let mut cached = self.cached();
         let mut total = bytes + cached.iter().map(|one| one.bytes).sum::<usize>();
-        while (total > MAX_BYTES || cached.len() >= MAX_LISTINGS)
+        while (total > self.max_bytes || cached.len() >= MAX_LISTINGS)
             && let Some(oldest) = cached.pop_front()
         {
             total -= oldest.bytes;
@@ -125,7 +125,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn the_cache_is_bounded_in_size_and_age_but_keeps_its_latest_listing() {
-        let listings = Listings::new();
+        const MAX_BYTES: usize = 1 << 20;
+        let listings = Listings::new(MAX_BYTES);
         let cached = || [0, 1, 2, 3].map(|index| listings.find(&outputs(index)).is_some());
         listings.insert(outputs(0), listing(MAX_BYTES / 3));
         listings.insert(outputs(1), listing(MAX_BYTES / 3));

@@ -185,6 +185,12 @@ pub(crate) fn encode_record(record: &Record) -> Vec<u8> {
     }
 }
 
+/// Passes the bytes of [`encode_record`] to `write` in pieces. The record must be one that version 3 introduced.
+pub(crate) fn write_record_v3(record: &Record, write: &mut dyn FnMut(&[u8])) {
+    debug_assert!(!RecordV2::fits(record) && RecordV3::fits(record), "{record:?} has another version");
+    antfarm_binary::encode_in_pieces(&with_header(Kind::SnapshotRecord, 3, &RecordV3::freeze(record)), write);
+}
+
 pub(crate) fn decode_record(bytes: &[u8]) -> Result<Record, CodecError> {
     let blob = Blob::parse(Kind::SnapshotRecord, bytes)?;
     match blob.version {
@@ -221,7 +227,11 @@ pub(crate) fn gate_bytes(gates: &[Gate]) -> Vec<u8> {
 }
 
 fn encode(kind: Kind, version: u16, payload: &impl Serialize) -> Vec<u8> {
-    antfarm_binary::encode(&(kind as u8, version.to_le_bytes(), payload))
+    antfarm_binary::encode(&with_header(kind, version, payload))
+}
+
+fn with_header<T>(kind: Kind, version: u16, payload: T) -> (u8, [u8; 2], T) {
+    (kind as u8, version.to_le_bytes(), payload)
 }
 
 /// Stored bytes whose header has been read.

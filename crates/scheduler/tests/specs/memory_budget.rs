@@ -238,6 +238,20 @@ fn copies_of_results_in_nested_sub_graphs_stop_at_the_limit_and_fail_their_graph
     assert!(room(cluster).used < LIMIT + LIMIT / 4);
 }
 
+#[test]
+fn the_digest_makes_no_copy_of_the_arguments_of_many_children() {
+    let (cluster, text) = (&mut cluster(FeatureLevel::V4), "x".repeat(RESULT_BYTES));
+    let child = format!("{{nodes: {{a: {{tool: work, args: {text}}}}}}}");
+    cluster.submit(&format!("{{id: g, nodes: {{a: {{array: {{count: 100}}, graph: {child}}}}}}}")).expect("valid");
+    while cluster.state.ready_count(CostClass::Cpu) < 100 {
+        let starts = cluster.state.evaluations(GraphNo(0), |_, _| false).run(&Limits::default());
+        cluster.apply(starts.into_iter().map(|one| Command::Flow(Box::new(one.command))).collect());
+    }
+    let uncached = State::load::<LoadError>(cluster.state.snapshot().records().map(Ok)).expect("it loads").snapshot();
+    let peak = allocation_counter::measure(|| _ = uncached.digest()).bytes_max;
+    assert!(peak < 25 * RESULT_BYTES as u64, "{peak}");
+}
+
 /// A graph that fails as outgrown between two steps of its child, with a snapshot after every entry.
 fn outgrown_in_child(work_budget: u32) -> Pipeline {
     let nodes = "nodes: {s: {graph: {nodes: {a: {tool: work}, b: {tool: work, after: a}}}},

@@ -44,7 +44,12 @@ fn add_graph(hash: &mut Sha256, graph: &GraphRecord) {
     WorkflowRecord::of_head(graph).for_each(|record| add_record(hash, &Record::Workflow(record)));
     WorkflowRecord::restored(graph).for_each(|record| add_record(hash, &record));
     FlowRecord::of_requests(graph).for_each(|record| add_record(hash, &record.into()));
-    let of_record = |record: FlowRecord| sha256(&codec::encode_record(&record.into()));
+    // A chunk of children has their arguments, so it can be most of the state.
+    let of_record = |record: FlowRecord| {
+        let mut hash = Sha256::new();
+        codec::write_record_v3(&record.into(), &mut |bytes| hash.update(bytes));
+        hash.finalize().into()
+    };
     let children = graph
         .shape
         .slots()

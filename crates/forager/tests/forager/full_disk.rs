@@ -91,6 +91,21 @@ async fn a_full_disk_gets_back_the_space_of_confirmed_results() {
     assert!(journal_bytes() < 1 << 10);
 }
 
+#[tokio::test]
+async fn the_journal_is_compacted_before_it_fills_a_small_disk() {
+    let (fixture, mut queen, disk) = (Fixture::new(), Queen::new(1).await, MemoryDisk::new());
+    disk.report_space(DiskSpace { total_bytes: 16 << 20, free_bytes: 6 << 20 });
+    let config = fixture.config(&[&queen]);
+    let _forager = start_on(Arc::new(disk.clone()), config.clone()).await;
+    let (mut session, _) = queen.lead(3).await;
+    for fence in 10..90 {
+        session.send([assign(fence, "echo", &large_text())]).await;
+        assert!(session.receive().await == succeeded(fence, &large_text()));
+        session.send([confirmed(3, &[fence])]).await;
+        assert!(disk.read(&config.data_dir.join("journal")).expect("it exists").len() < 2 << 20);
+    }
+}
+
 fn large_text() -> String {
     format!("\"{}\"", "x".repeat(60_000))
 }

@@ -15,6 +15,10 @@ const DISK_PARTS: u64 = 4;
 /// grows to twice their size, and a compaction needs room for another copy.
 const FREE_PARTS: u64 = 8;
 
+/// The journal is compacted when it exceeds one part in this many of the free space. A full disk may have no room for
+/// the new file and its reserve.
+const JOURNAL_PARTS: u64 = 4;
+
 impl Attempts {
     /// Whether the forager takes no work for lack of disk space.
     pub(in crate::event_loop) fn is_disk_full(&self) -> bool {
@@ -38,8 +42,9 @@ impl Attempts {
         if self.is_disk_full {
             let queued: Vec<_> = self.table.unstarted().map(|(assign, _)| assign.attempt).collect();
             self.return_queued(&queued, cluster)?;
-            self.recorder.free_space(cluster.identity(), &self.table, self.now)?;
         }
+        let max_bytes = if self.is_disk_full { 0 } else { volume.free.bytes / JOURNAL_PARTS };
+        self.recorder.free_space(max_bytes, cluster.identity(), &self.table, self.now)?;
         let (free_bytes, free_inodes) = (volume.free.bytes, volume.free.files);
         match (was_full, self.is_disk_full) {
             (false, true) => tracing::warn!(free_bytes, free_inodes, "the disk is full; taking no new work"),

@@ -15,7 +15,7 @@ use crate::report::Report;
 /// The journal's reserve for registrations, confirmations and the ends of attempts that never start.
 const BASE_RESERVE_BYTES: u64 = 1 << 20;
 
-/// The shortest interval between compactions for a full disk.
+/// The pause after a compaction that freed little space, or found no room.
 const FREE_SPACE_INTERVAL: Duration = Duration::from_secs(1);
 
 pub(crate) struct Recorder {
@@ -84,19 +84,24 @@ impl Recorder {
         self.history.commit()
     }
 
-    /// Compacts the journal if it is mostly confirmed results. With a full disk it stops growing, so it would never
-    /// become due, even if it takes the space that is missing.
+    /// Compacts the journal if it exceeds `max_bytes` and is mostly confirmed results. It could otherwise fill a small
+    /// disk before it becomes due.
     pub(super) fn free_space(
         &mut self,
+        max_bytes: u64,
         identity: &Identity,
         table: &AttemptTable,
         now: Duration,
     ) -> Result<(), StorageError> {
-        if now < self.free_space_at || self.journal.length() <= BASE_RESERVE_BYTES + 2 * table.ended_bytes() as u64 {
+        let max_bytes = max_bytes.max(BASE_RESERVE_BYTES + 2 * table.ended_bytes() as u64);
+        if now < self.free_space_at || self.journal.length() <= max_bytes {
             return Ok(());
         }
-        self.free_space_at = now + FREE_SPACE_INTERVAL;
-        self.compact(identity, table)
+        self.compact(identity, table)?;
+        if self.journal.length() > max_bytes / 2 {
+            self.free_space_at = now + FREE_SPACE_INTERVAL;
+        }
+        Ok(())
     }
 
     /// Drops the records about the outputs of confirmed attempts, so that version 0.1.1 can use the data directory again.

@@ -14,7 +14,7 @@ def test_a_run_that_is_held_for_memory_says_so_once(held, capsys):
         nodes=lambda _graph, state: iter([{"id": "a"}] if state == held else []), explain=lambda *_: why
     )
     progress = Progress(client, is_shown=False)
-    for running, expected in [(1, ""), (0, "antfarm: g/a waits: the state is full. delete graphs\n"), (0, "")]:
+    for running, expected in [(1, ""), (0, "antfarm: g/a waits: the state is full. Delete graphs\n"), (0, "")]:
         counts = {"ready": 0, "assigned": 0, "running": running, held: 1}
         progress.explain({"id": "g", "state": "running", "nodes": counts})
         assert capsys.readouterr().err == expected

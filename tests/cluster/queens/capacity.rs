@@ -51,6 +51,19 @@ fn a_client_that_waits_for_a_held_graph_is_told_why() {
     let _ = waiting.finish().exits(0);
 }
 
+#[test]
+fn a_client_that_waits_for_a_forager_that_takes_no_work_is_told_why() {
+    let cluster = Cluster::spec().foragers(1).start();
+    let list = cluster.antfarm(&["forager", "list", "--json"]).exits(0).json();
+    let _ = cluster.antfarm(&["forager", "drain", list["foragers"][0]["name"].as_str().expect("a name")]).exits(0);
+    cluster.submit(&array("g", "noop", 1, &json!({})));
+    let waiting = cluster.command(&["graph", "wait", "g"]).within(2 * GRAPH_TIMEOUT).start();
+    wait_until("the warning", GRAPH_TIMEOUT, || {
+        ensure!(waiting.stderr().contains("draining"), "{}", waiting.stderr());
+        Ok(())
+    });
+}
+
 /// The state shares equal results, but the archive stores 360 MB for them.
 #[test]
 #[ignore = "needs prlimit"]

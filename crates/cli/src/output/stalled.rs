@@ -42,20 +42,23 @@ async fn missing_forager(client: &Client, graph: &str) -> Option<String> {
     Some(format!("{graph}/{node} cannot start: {}; stop with Ctrl-C, and use {flag}", why.explanation))
 }
 
-/// Warns if a graph waits for memory or disk on the queens. It asks once whenever the graph has come to a standstill.
+/// Warns if a graph waits for room on the queens, or for a forager that takes no work, as with a full disk or a
+/// quarantine. It asks once whenever the graph has come to a standstill, and does not repeat a reason.
 pub(crate) async fn warn_of_holds(
     client: &Client,
     graph: &str,
     mut counts: watch::Receiver<CountsView>,
     console: &Console,
 ) -> Infallible {
+    let mut last_reason = None;
     loop {
         while let Ok(Ok(())) = timeout(STANDSTILL, counts.changed()).await {}
         let nodes = *counts.borrow();
         if nodes.assigned + nodes.running == 0
             && let Some((node, why)) =
                 explain_first(client, graph, if nodes.ready > 0 { "ready" } else { "waiting" }).await
-            && why.reason() == Reason::OutOfCapacity
+            && matches!(why.reason(), Reason::OutOfCapacity | Reason::NoForagerAvailable | Reason::PinNotMet)
+            && last_reason.replace(why.reason()) != Some(why.reason())
         {
             let change = why.change.map(|change| format!("; {change}")).unwrap_or_default();
             console.notice(&format!("antfarm: warning: {graph}/{node} waits: {}{change}", why.explanation));

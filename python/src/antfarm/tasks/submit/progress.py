@@ -89,4 +89,5 @@ def advice(why: views.ExplanationView) -> str:
         return "Python tasks need a forager with `allow_shell = true`, or `antfarm dev --allow-shell`."
     if "antfarm.install" in why["explanation"]:
         return "Dependencies need a forager with `allow_install = true`, or `antfarm dev --allow-install`."
-    return why.get("change") or ""
+    change = why.get("change") or ""
+    return change[:1].upper() + change[1:]

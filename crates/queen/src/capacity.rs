@@ -194,12 +194,22 @@ impl Capacity {
         self.accounting().measured.large.clone()
     }
 
+    /// Advice for an operator. If memory is short, it names the graph that takes most.
+    pub(crate) fn remedy(&self, shortage: Shortage) -> String {
+        match (shortage, self.accounting().measured.large.last()) {
+            (Shortage::Memory { .. }, Some(LargeGraph { id, bytes, .. })) => {
+                format!("{}; the largest graph is {id}, with {}", shortage.remedy(), watermarks::format_size(*bytes))
+            }
+            _ => shortage.remedy().to_owned(),
+        }
+    }
+
     /// The memory that parsing a graph document takes, or `None` if this queen cannot afford it.
     pub(crate) fn parse_bytes(&self, document: &[u8]) -> Option<u64> {
         watermarks::parse_bytes(document, self.memory_bytes())
     }
 
-    /// The memory that this process may use.
+    /// The memory that this process may use, besides that of its log engine.
     pub(crate) fn memory_bytes(&self) -> Option<u64> {
         self.accounting().memory_bytes
     }

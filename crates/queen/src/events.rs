@@ -53,9 +53,15 @@ pub(crate) struct EventReader {
 
 impl Events {
     /// Spawns the task that buffers the events of all entries applied from now on.
-    pub(crate) fn start(env: &Env, replica: &Replica, metrics: Metrics, history: Recorder) -> Self {
+    pub(crate) fn start(
+        env: &Env,
+        replica: &Replica,
+        metrics: Metrics,
+        history: Recorder,
+        memory_bytes: Option<u64>,
+    ) -> Self {
         let outcomes = replica.outcomes();
-        let events = Self::new(replica.read(|state| state.applied().index), env.memory_limit());
+        let events = Self::new(replica.read(|state| state.applied().index), memory_bytes);
         env.spawn(feed(events.clone(), replica.clone(), outcomes, metrics, history));
         events
     }

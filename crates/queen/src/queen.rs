@@ -18,6 +18,7 @@ use tokio::sync::{Notify, oneshot, watch};
 use crate::alarms::{self, Alarms};
 use crate::api;
 use crate::capacity::sampler::Sampler;
+use crate::capacity::watermarks::usable_memory;
 use crate::capacity::{Buffer, Capacity};
 use crate::config::{QueenConfig, QueenOptions};
 use crate::events::Events;
@@ -114,7 +115,7 @@ impl Queen {
         let snapshots = config.data_dir.join(SNAPSHOTS);
         let (log, files, clock) = (engine.clone(), disk.clone(), env.clone());
         log.time_syncs(Box::new(move || clock.monotonic()));
-        log.limit_memory(Buffer::Log.max_bytes(env.memory_limit()));
+        log.limit_memory(Buffer::Log.max_bytes(usable_memory(env.memory_limit(), config.storage.engine)));
         let faults = Faults::new(env.clone());
         let (names, peers, net) = (net.clone(), faults.raft_network(net.clone()), faults.http_network(net));
         let tls = options.start_tls(&env, &config);
@@ -154,9 +155,10 @@ fn start_services(
         let http_address = listener.local_address();
         let metrics = Metrics::default();
         let (proposal_queue, requests) = ProposalQueue::new();
-        let (sessions, session_events) = Sessions::new(Buffer::ForagerMessages.max_bytes(env.memory_limit()));
+        let memory_bytes = usable_memory(env.memory_limit(), config.storage.engine);
+        let (sessions, session_events) = Sessions::new(Buffer::ForagerMessages.max_bytes(memory_bytes));
         let history = history::Recorder::default();
-        let events = Events::start(&env, &replica, metrics.clone(), history.clone());
+        let events = Events::start(&env, &replica, metrics.clone(), history.clone(), memory_bytes);
         let liveness = RwLock::new(None);
         let shared = Shared::new(Parts {
             alarms: Alarms::default(),

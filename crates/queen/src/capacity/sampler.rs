@@ -54,7 +54,7 @@ impl Sampler {
         let (capacity, now) = (&shared.capacity, shared.env.monotonic());
         if now >= self.memory_due_at {
             self.memory_due_at = now + MEMORY_INTERVAL;
-            let limit = shared.env.memory_limit();
+            let limit = watermarks::usable_memory(shared.env.memory_limit(), shared.config.storage.engine);
             capacity.accounting().memory_bytes = limit;
         }
         let (usage, space) = (shared.replica.compaction().usage(), self.disk.space(&shared.config.data_dir));

@@ -33,7 +33,7 @@ pub(crate) enum Shortage {
 }
 
 impl Shortage {
-    pub(crate) fn remedy(self) -> &'static str {
+    pub(super) fn remedy(self) -> &'static str {
         match self {
             Self::Memory { .. } => MEMORY_REMEDY,
             Self::MemoryForResults { .. } => "let attempts end, raise limits.state_bytes or lower limits.result_bytes",

@@ -4,10 +4,15 @@ use antfarm_api::views::Resources;
 use antfarm_model::{GraphDefinition, Limits};
 use antfarm_scheduler::GraphRecord;
 
+use crate::config::EngineKind;
+
 const MIB: u64 = 1 << 20;
 
 /// Memory that a queen needs besides its state: stacks, log caches, the event ring and Raft's tables.
 const BASE_BYTES: u64 = 128 * MIB;
+
+/// The memory of sled's page table, cache, write buffers and thread stacks. Its configuration does not bound these.
+const SLED_BYTES: u64 = 96 * MIB;
 
 /// The memory that a queen assumes for its working memory if it cannot measure any.
 const ASSUMED_BYTES: u64 = 4_096 * MIB;
@@ -70,6 +75,14 @@ pub(crate) fn attempt_bytes(limits: &Limits) -> u64 {
 /// How many results fit into a disk's headroom, in the log and in two snapshots.
 pub(super) fn attempts_on_disk(headroom: u64, attempt_bytes: u64) -> u64 {
     (headroom / ((LOG_AMPLIFICATION + 2) * attempt_bytes.max(1))).max(1)
+}
+
+/// The memory that a queen divides: its process's limit, less what its log engine takes.
+pub(crate) fn usable_memory(limit: Option<u64>, engine: EngineKind) -> Option<u64> {
+    limit.map(|bytes| match engine {
+        EngineKind::Segments => bytes,
+        EngineKind::Sled => bytes - SLED_BYTES.min(bytes / 2),
+    })
 }
 
 /// The default limit is a quarter of the spare memory: a queen holds two states while it installs a snapshot, and the

@@ -212,6 +212,11 @@ async fn a_foragers_full_disk_shows_in_its_status_and_raises_an_alarm_until_it_h
     let change = cluster.client().explain("g", "a").await.expect("the node exists").change;
     assert_eq!(change.as_deref(), Some("free space on the disk of f, which then takes work again"));
     cluster.client().cancel("g").await.expect("it runs");
+    let pinned = "{id: p, nodes: {a: {tool: echo, pin: f}}}";
+    cluster.client().submit(pinned, "application/yaml").await.expect("it is valid");
+    let why = cluster.client().explain("p", "a").await.expect("the node exists").explanation;
+    assert_eq!(why, "it is pinned to forager f, whose disk is full");
+    cluster.client().cancel("p").await.expect("it runs");
     forager.send_extension(&Extension::Disk(DiskReport { full: false })).await;
     wait_until_cleared(&cluster, 1).await;
     assert!(!is_shown().await);

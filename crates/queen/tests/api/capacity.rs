@@ -216,7 +216,12 @@ async fn a_graph_whose_first_results_are_its_largest_waits_for_the_room_of_a_fin
     work().await;
     sleep(20 * POLL_INTERVAL).await;
     let client = cluster.client();
-    assert_eq!(client.explain("skewed", "a").await.expect("it exists").reason(), Reason::OutOfCapacity);
+    let why = client.explain("skewed", "a").await.expect("it exists");
+    assert_eq!(why.reason(), Reason::OutOfCapacity);
+    let refusal = submit(&cluster, "more", nodes(500)).await.expect_err("there is no room");
+    for advice in [why.change.expect("it has advice"), refusal.detail] {
+        assert!(advice.contains("the largest graph is filler"), "{advice}");
+    }
     client.delete_graph("filler").await.expect("it has ended");
     sleep(2 * POLL_INTERVAL).await;
     work().await;
@@ -228,6 +233,8 @@ async fn a_larger_graph_that_is_stopping_does_not_keep_a_hopeless_one_from_faili
     let settings = [("limits.state_bytes", "4MiB"), ("lease.ttl", "10m"), ("lease.heartbeat", "1m")];
     let cluster = Cluster::of(1, &settings).await;
     let (mut forager, _) = Forager::registered(&cluster, Hello { slots: 5, ..hello("f") }).await;
+    let manifest = r#"{"cost_class": "io", "effects": "irrevocable"}"#;
+    assert_eq!(send(&cluster, 1, Request::put("/v1/tools/echo"), manifest).await.status(), 200);
     let mut stopping = nodes(2_250);
     (1..10).for_each(|n| stopping[format!("n{n}")]["after"] = json!("n0"));
     submit(&cluster, "stopping", stopping).await.expect("it fits");

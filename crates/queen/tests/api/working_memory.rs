@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use antfarm_protocol::{Hello, QueenMessage};
+use antfarm_queen::EngineKind;
 use axum::http::Request;
 use serde_json::json;
 use tokio::time::{sleep, timeout};
@@ -107,5 +108,15 @@ async fn a_small_queen_has_smaller_buffers() {
         let queues = cluster.queen(1).queues();
         let limit = |name| queues.iter().find(|queue| queue.name == name).expect("it is listed").limit;
         assert_eq!(["bytes of events", "KiB of forager messages"].map(limit), expected);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_default_limit_leaves_room_for_sled() {
+    let mut cluster = Cluster::of(1, &[]).await;
+    cluster.clocks.memory_bytes = Some(384 << 20);
+    for (engine, mib) in [(EngineKind::Segments, 64), (EngineKind::Sled, 40)] {
+        cluster.restart_with(1, |config| config.storage.engine = engine).await;
+        assert_eq!(metric(&cluster, 1, "antfarm_state_limit_bytes").await, Some(mib << 20));
     }
 }

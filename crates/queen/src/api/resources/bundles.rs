@@ -56,9 +56,12 @@ pub(crate) async fn put(api: Api, _: NoQuery, body: Bytes) -> Result<(StatusCode
     if api.keep_bundle(digest).await?.is_some() {
         return Ok((StatusCode::OK, view));
     }
-    let reservation = api.shared.capacity.admit(Demand::of_bundle(bytes)).await.map_err(|shortage| {
-        Problem::new(Kind::OutOfCapacity, format!("no room for the bundle: with it, {shortage}; {}", shortage.remedy()))
-    })?;
+    let reservation = api
+        .shared
+        .capacity
+        .admit(Demand::of_bundle(bytes))
+        .await
+        .map_err(|shortage| api.no_room("the bundle", shortage))?;
     let (leader, held) = (api.clone(), (reservation, api.upload_permit(&upload).await?, lock, permit, room));
     let commit = async move {
         let id = upload.id;

@@ -20,7 +20,7 @@ pub(crate) use self::runs::{backfill, trigger};
 use self::view::Snapshot;
 use crate::api::Api;
 use crate::api::http::extract::{Params, page_limit, state_filter};
-use crate::api::http::problem::{Kind, Problem};
+use crate::api::http::problem::Problem;
 use crate::api::resources::bundles::query_digest;
 use crate::api::resources::graphs::approvers::Approvers;
 use crate::api::resources::graphs::requests::Requests;
@@ -92,8 +92,7 @@ pub(crate) async fn put(
     let bytes = command.size() as u64;
     let _reservation = match api.shared.capacity.admit(Demand { state_bytes: bytes, log_bytes: bytes }).await {
         Err(shortage) if !is_stored => {
-            let detail = format!("no room for schedule {id}: with it, {shortage}; {}", shortage.remedy());
-            return Err(Problem::new(Kind::OutOfCapacity, detail));
+            return Err(api.no_room(&format!("schedule {id}"), shortage));
         }
         reservation => reservation.ok(),
     };

@@ -96,7 +96,8 @@ impl Api {
     }
 
     pub(in crate::api) fn no_room(&self, subject: &str, shortage: Shortage) -> Problem {
-        let mut detail = format!("no room for {subject}: with it, {shortage}; {}", shortage.remedy());
+        let mut detail =
+            format!("no room for {subject}: with it, {shortage}; {}", self.shared.capacity.remedy(shortage));
         if self.shared.store.with_reports(|reports| !reports.archive_errors.is_empty()) {
             detail += "; retention is waiting for the archive: see `antfarm cluster status`";
         }

@@ -117,7 +117,11 @@ fn explain_full_disk(api: &Api, reason: &antfarm_scheduler::Reason, view: &mut E
     let mut obstacles = reason.obstacles().into_iter();
     if let Some((name, _)) = obstacles.find(|(name, obstacle)| *obstacle == Obstacle::Draining && full.contains(*name))
     {
-        view.explanation = format!("{}; the disk of {name} is full", view.explanation);
+        view.explanation = if view.reason() == Reason::PinNotMet {
+            format!("it is pinned to forager {name}, whose disk is full")
+        } else {
+            format!("{}; {name} drains because its disk is full", view.explanation)
+        };
         view.change = Some(format!("free space on the disk of {name}, which then takes work again"));
     }
 }
@@ -140,7 +144,7 @@ fn explain_shortage(api: &Api, instance: InstanceId, state: InstanceState, view:
     if let Some((shortage, size)) = held {
         view.reason = Reason::OutOfCapacity.into();
         view.explanation = format!("its graph takes {size}, and is on hold: {shortage}");
-        view.change = Some(format!("it continues when you {}", shortage.remedy()));
+        view.change = Some(format!("it continues when you {}", capacity.remedy(shortage)));
     }
 }
 

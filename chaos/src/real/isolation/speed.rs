@@ -3,10 +3,10 @@
 use std::time::Duration;
 
 use antfarm_report::{format_ms, millis};
-use anyhow::{bail, ensure};
+use anyhow::{Context, bail, ensure};
 
-use super::job::{Admission, Job};
-use super::kinds::{Kind, Size};
+use super::job::{self, Admission, Job};
+use super::kinds::{Kind, Route, Size};
 use super::supervisor::Supervisor;
 use super::{IsolationArguments, small_graph};
 
@@ -42,6 +42,11 @@ fn mean_time(arguments: &IsolationArguments, kind: &'static Kind, is_mistaken: b
             let job = Job::new(&supervisor, kind, number);
             if let Admission::Refused(reason) = job.submit(size)? {
                 bail!("{} was refused: {reason}", job.id);
+            }
+            // Before a schedule's first run, so many small graphs would finish that they would decide the mean.
+            if kind.route == Route::Schedule {
+                supervisor
+                    .retry("the first run", || job::list(&supervisor, &job.id)?.pop().context("there is none"))?;
             }
             supervisor.during(&job.id, || {
                 loop {

@@ -26,8 +26,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use antfarm_model::{Constraints, Control, FeatureLevel, GraphDefinition, NodeNo};
-use serde::Serialize;
 use serde::de::DeserializeOwned;
+use serde::{Serialize, Serializer};
 
 use super::snapshot::Record;
 use crate::command::{CodecError, Command, Entry, GraphSource, Refusal};
@@ -173,22 +173,31 @@ pub(crate) fn check_version(found: u16, known: u16) -> Result<(), CodecError> {
 }
 
 pub(crate) fn encode_record(record: &Record) -> Vec<u8> {
-    if RecordV1::fits(record) {
-        encode(Kind::SnapshotRecord, 1, &RecordV1::freeze(record))
-    } else if RecordV2::fits(record) {
-        encode(Kind::SnapshotRecord, 2, &RecordV2::freeze(record))
-    } else if RecordV3::fits(record) {
-        encode(Kind::SnapshotRecord, 3, &RecordV3::freeze(record))
-    } else {
-        debug_assert!(RecordV4::fits(record), "{record:?} needs format version 5");
-        encode(Kind::SnapshotRecord, 4, &RecordV4::freeze(record))
-    }
+    antfarm_binary::encode(&OldestForm(record))
 }
 
-/// Passes the bytes of [`encode_record`] to `write` in pieces. The record must be one that version 3 introduced.
-pub(crate) fn write_record_v3(record: &Record, write: &mut dyn FnMut(&[u8])) {
-    debug_assert!(!RecordV2::fits(record) && RecordV3::fits(record), "{record:?} has another version");
-    antfarm_binary::encode_in_pieces(&with_header(Kind::SnapshotRecord, 3, &RecordV3::freeze(record)), write);
+/// Passes the bytes of [`encode_record`] to `write` in pieces.
+pub(crate) fn write_record(record: &Record, write: &mut dyn FnMut(&[u8])) {
+    antfarm_binary::encode_in_pieces(&OldestForm(record), write);
+}
+
+/// Serializes a record with its header, in the oldest version that can express it.
+struct OldestForm<'a>(&'a Record);
+
+impl Serialize for OldestForm<'_> {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let (kind, record) = (Kind::SnapshotRecord, self.0);
+        if RecordV1::fits(record) {
+            with_header(kind, 1, RecordV1::freeze(record)).serialize(serializer)
+        } else if RecordV2::fits(record) {
+            with_header(kind, 2, RecordV2::freeze(record)).serialize(serializer)
+        } else if RecordV3::fits(record) {
+            with_header(kind, 3, RecordV3::freeze(record)).serialize(serializer)
+        } else {
+            debug_assert!(RecordV4::fits(record), "{record:?} needs format version 5");
+            with_header(kind, 4, RecordV4::freeze(record)).serialize(serializer)
+        }
+    }
 }
 
 pub(crate) fn decode_record(bytes: &[u8]) -> Result<Record, CodecError> {

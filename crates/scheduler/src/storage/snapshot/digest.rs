@@ -45,11 +45,7 @@ fn add_graph(hash: &mut Sha256, graph: &GraphRecord) {
     WorkflowRecord::restored(graph).for_each(|record| add_record(hash, &record));
     FlowRecord::of_requests(graph).for_each(|record| add_record(hash, &record.into()));
     // A chunk of children has their arguments, so it can be most of the state.
-    let of_record = |record: FlowRecord| {
-        let mut hash = Sha256::new();
-        codec::write_record_v3(&record.into(), &mut |bytes| hash.update(bytes));
-        hash.finalize().into()
-    };
+    let of_record = |record: FlowRecord| sha256_of_pieces(|write| codec::write_record(&record.into(), write));
     let children = graph
         .shape
         .slots()
@@ -69,11 +65,7 @@ fn add_bundle(hash: &mut Sha256, bundle: &StoredBundle) {
 
 fn add_instances(hash: &mut Sha256, instances: &Chunked<Instance>) {
     hash.update((instances.len() as u64).to_le_bytes());
-    let of_chunk = |chunk: &[Instance]| {
-        let mut hash = Sha256::new();
-        codec::write_instances(chunk, &mut |bytes| hash.update(bytes));
-        hash.finalize().into()
-    };
+    let of_chunk = |chunk: &[Instance]| sha256_of_pieces(|write| codec::write_instances(chunk, write));
     instances.digests(of_chunk).for_each(|digest| hash.update(digest));
 }
 
@@ -85,6 +77,13 @@ fn add_record(hash: &mut Sha256, record: &Record) {
 
 fn sha256(bytes: &[u8]) -> [u8; 32] {
     Sha256::digest(bytes).into()
+}
+
+/// Hashes the pieces that `produce` writes, without collecting them.
+fn sha256_of_pieces(produce: impl FnOnce(&mut dyn FnMut(&[u8]))) -> [u8; 32] {
+    let mut hash = Sha256::new();
+    produce(&mut |bytes| hash.update(bytes));
+    hash.finalize().into()
 }
 
 impl Remembered {

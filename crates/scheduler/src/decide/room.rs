@@ -141,9 +141,11 @@ impl Room {
     }
 
     fn deferral(&self, state: &State) -> Option<Command> {
+        if !state.follows(Rule::MemoryBudget) {
+            return None;
+        }
         let held: BTreeSet<GraphNo> = self.held_backlogs(state).chain(self.held_parents(state)).collect();
-        (state.follows(Rule::MemoryBudget) && !held.is_empty())
-            .then(|| Command::Flow(Box::new(FlowCommand::Defer { graphs: held.into_iter().collect() })))
+        (!held.is_empty()).then(|| Command::Flow(Box::new(FlowCommand::Defer { graphs: held.into_iter().collect() })))
     }
 
     /// Below feature level 4, only the whole backlog can be slowed down, which is done at the ceiling.

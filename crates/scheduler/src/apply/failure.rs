@@ -88,7 +88,8 @@ pub(super) enum Failure<'a> {
     ChildResultTooLarge { limit: usize },
     #[error(
         "the graph needs about {needed} MiB of the queens' memory, but limits.state_bytes is {limit} MiB: use fewer \
-         instances, pass large results as files, or raise the setting by that need and retry the graph"
+         instances, pass large results as files, or raise the setting to {} MiB and retry the graph",
+        .needed + .limit
     )]
     Outgrown { needed: u64, limit: u64 },
 }

@@ -89,6 +89,7 @@ fn a_graph_with_large_results_stops_at_the_limit_and_leaves_room_for_smaller_one
     assert_eq!((graph.state(), kept), (GraphState::Failed, cause.index));
     let why = cluster.instance(cause).text.clone().expect("it has a reason");
     assert!(why.contains("about 16 MiB of the queens' memory, but limits.state_bytes is 2 MiB"), "{why}");
+    assert!(why.contains("raise the setting to 18 MiB and retry"), "{why}");
 
     cluster.apply(vec![Command::RemoveGraph { graph: GRAPH, dedupe_window: antfarm_model::Span(0) }]);
     run_with_large_results(cluster);

@@ -82,8 +82,10 @@ impl Overflow {
 }
 
 impl Capacity {
-    pub(crate) fn new(env: Env, replica: Replica) -> Self {
-        Self { env, replica, accounting: Arc::default(), operations: Pool::new(), responses: Pool::new() }
+    /// The sampler measures `memory_bytes` again from time to time.
+    pub(crate) fn new(env: Env, replica: Replica, memory_bytes: Option<u64>) -> Self {
+        let accounting = Arc::new(Mutex::new(Accounting { memory_bytes, ..Accounting::default() }));
+        Self { env, replica, accounting, operations: Pool::new(), responses: Pool::new() }
     }
 
     /// The memory for submitting large documents and bundles, for backups, and for graphs read from the archive.

@@ -17,7 +17,6 @@ use antfarm_replication::{Gap, Leadership, Outcomes, QueueLength, Replica};
 use antfarm_scheduler::{Event, Outcome};
 use tokio::sync::watch;
 
-use crate::capacity::Buffer;
 use crate::history::Recorder;
 use crate::metrics::Metrics;
 
@@ -52,22 +51,16 @@ pub(crate) struct EventReader {
 }
 
 impl Events {
-    /// Spawns the task that buffers the events of all entries applied from now on.
-    pub(crate) fn start(
-        env: &Env,
-        replica: &Replica,
-        metrics: Metrics,
-        history: Recorder,
-        memory_bytes: Option<u64>,
-    ) -> Self {
+    /// Spawns the task that buffers the events of all entries applied from now on, up to `max_bytes`.
+    pub(crate) fn start(env: &Env, replica: &Replica, metrics: Metrics, history: Recorder, max_bytes: usize) -> Self {
         let outcomes = replica.outcomes();
-        let events = Self::new(replica.read(|state| state.applied().index), memory_bytes);
+        let events = Self::new(replica.read(|state| state.applied().index), max_bytes);
         env.spawn(feed(events.clone(), replica.clone(), outcomes, metrics, history));
         events
     }
 
-    fn new(floor: LogIndex, memory_bytes: Option<u64>) -> Self {
-        let ring = Mutex::new(Ring::new(floor, Buffer::Events.max_bytes(memory_bytes)));
+    fn new(floor: LogIndex, max_bytes: usize) -> Self {
+        let ring = Mutex::new(Ring::new(floor, max_bytes));
         let head = watch::Sender::new(floor);
         Self(Arc::new(Parts { ring, head, waiters: Mutex::default(), sweep_above: AtomicUsize::new(0) }))
     }
@@ -209,7 +202,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_scrape_waits_until_the_applied_entries_are_counted() {
-        let events = Events::new(LogIndex(10), None);
+        let events = Events::new(LogIndex(10), 1 << 20);
         let mut counted = Box::pin(events.counted(LogIndex(12)));
         events.publish(EntryEvents::new(&antfarm_scheduler::Subjects::default(), LogIndex(11), &[]));
         assert_eq!((&mut counted).now_or_never(), None);
@@ -219,7 +212,7 @@ mod tests {
 
     #[tokio::test]
     async fn reading_events_that_an_installed_snapshot_skipped_returns_an_evicted_error() {
-        let events = Events::new(LogIndex(10), None);
+        let events = Events::new(LogIndex(10), 1 << 20);
         let mut reader = events.after(LogIndex(10)).expect("it is kept");
         let (read, ()) = tokio::join!(reader.next(), async { events.record_gap(LogIndex(50)) });
         assert_eq!(read, Err(Evicted { oldest: LogIndex(50) }));

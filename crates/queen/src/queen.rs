@@ -115,7 +115,8 @@ impl Queen {
         let snapshots = config.data_dir.join(SNAPSHOTS);
         let (log, files, clock) = (engine.clone(), disk.clone(), env.clone());
         log.time_syncs(Box::new(move || clock.monotonic()));
-        log.limit_memory(Buffer::Log.max_bytes(usable_memory(env.memory_limit(), config.storage.engine)));
+        let memory_bytes = usable_memory(env.memory_limit(), config.storage.engine);
+        log.limit_memory(Buffer::Log.max_bytes(memory_bytes));
         let faults = Faults::new(env.clone());
         let (names, peers, net) = (net.clone(), faults.raft_network(net.clone()), faults.http_network(net));
         let tls = options.start_tls(&env, &config);
@@ -131,7 +132,8 @@ impl Queen {
         let replica = consensus.within(async move {
             Replica::start_with_options::<R>(replicated, theirs, peers, engine, disk, &snapshots, max_level).await
         });
-        start_services(env, (net, names, tls), log, files, replica.await?, (config, options), faults).await
+        start_services(env, (net, names, tls), (log, files, memory_bytes), replica.await?, (config, options), faults)
+            .await
     }
 }
 
@@ -141,8 +143,7 @@ impl Queen {
 fn start_services(
     env: Env,
     (net, names, tls): (Net, Net, Option<Tls>),
-    log: Arc<dyn LogEngine>,
-    disk: Arc<dyn Disk>,
+    (log, disk, memory_bytes): (Arc<dyn LogEngine>, Arc<dyn Disk>, Option<u64>),
     replica: Replica,
     (config, options): (QueenConfig, QueenOptions),
     faults: Faults,
@@ -155,14 +156,14 @@ fn start_services(
         let http_address = listener.local_address();
         let metrics = Metrics::default();
         let (proposal_queue, requests) = ProposalQueue::new();
-        let memory_bytes = usable_memory(env.memory_limit(), config.storage.engine);
         let (sessions, session_events) = Sessions::new(Buffer::ForagerMessages.max_bytes(memory_bytes));
         let history = history::Recorder::default();
-        let events = Events::start(&env, &replica, metrics.clone(), history.clone(), memory_bytes);
+        let events =
+            Events::start(&env, &replica, metrics.clone(), history.clone(), Buffer::Events.max_bytes(memory_bytes));
         let liveness = RwLock::new(None);
         let shared = Shared::new(Parts {
             alarms: Alarms::default(),
-            capacity: Capacity::new(env.clone(), replica.clone()),
+            capacity: Capacity::new(env.clone(), replica.clone(), memory_bytes),
             settings: ClusterSettings::new(&config, &options),
             store: StoreHandle::open(&options, &env, &faults),
             config,

@@ -28,7 +28,8 @@ impl Sampler {
     /// Takes the first sample, so that no request is admitted without one.
     pub(crate) async fn start(shared: Shared, disk: Arc<dyn Disk>) -> Self {
         let reserve = Reserve::new(disk.clone(), &shared.config.data_dir);
-        Self { shared, disk, reserve, memory_due_at: Duration::ZERO, failing: false }.step().await
+        let memory_due_at = shared.env.monotonic() + MEMORY_INTERVAL;
+        Self { shared, disk, reserve, memory_due_at, failing: false }.step().await
     }
 
     /// Samples memory and disk periodically. Never returns.

@@ -4,6 +4,7 @@ mod access;
 mod approvals;
 mod archive;
 mod assign;
+mod backups;
 mod bundles;
 mod cancel_graph;
 mod children;
@@ -58,7 +59,7 @@ mod work;
 
 use antfarm_model::{Elapsed, MemberId};
 
-use crate::command::{Command, Entry, Outcome, Refusal};
+use crate::command::{Command, Entry, Outcome, Refusal, RestoreCommand};
 use crate::machine::State;
 use crate::state::{Ending, Position, Reply};
 use step::Step;
@@ -107,7 +108,7 @@ impl State {
         step.begin_phase();
         step.fire_timers();
         step.begin_phase();
-        let apply = |command| step.at_most_once(|step| step.attributed(|step| step.apply_recorded(command)));
+        let apply = |command| step.at_most_once(|step| step.attributed(|step| step.apply_permitted(command)));
         let answers = entry.commands.iter().map(apply).collect();
         step.begin_phase();
         step.run_backlog();
@@ -139,11 +140,18 @@ impl State {
 }
 
 impl Step<'_> {
-    fn apply(&mut self, command: &Command) -> Answer {
+    fn apply_permitted(&mut self, command: &Command) -> Answer {
         self.state.permits(command)?;
-        match command.upgraded().as_ref().unwrap_or(command) {
+        self.apply_recorded(&command.upgraded())
+    }
+
+    fn apply(&mut self, command: &Command) -> Answer {
+        match command {
             #[expect(deprecated, reason = "released commands stay valid")]
-            Command::PutTool(_) | Command::PutLimitedTool(_) => unreachable!("upgraded to `DefineTool`"),
+            Command::PutTool(_)
+            | Command::PutLimitedTool(_)
+            | Command::CancelGraph { .. }
+            | Command::ResumeGraph { .. } => unreachable!("{command:?} was upgraded"),
             Command::DefineTool(tool) => Ok(self.define_tool(tool)),
             Command::Lease(command) => self.lease(command),
             Command::Drill(command) => self.drill(command),
@@ -151,16 +159,18 @@ impl Step<'_> {
             Command::Access(command) => self.access(command),
             Command::Request(command) => self.request(command),
             Command::Files(command) => self.files(command),
+            Command::Backup(command) => Ok(self.backup(*command)),
+            Command::Archive(command) => self.archive(command),
             Command::Flow(command) => self.flow(command),
             Command::Resources(command) => self.resources(command),
             Command::DeleteTool { name } => self.delete_tool(name),
             Command::Upload { upload, part, bytes, parts: _ } => self.upload(*upload, *part, bytes),
             Command::Submit(source) => self.submit(source),
             Command::SubmitBatch(graphs) => self.submit_batch(graphs),
-            Command::CancelGraph { graph } => self.cancel_graph(*graph, None),
+            Command::Cancel { graph, cleanup } => self.cancel_graph(*graph, *cleanup),
             Command::PauseGraph { graph } => self.pause_graph(*graph),
-            Command::ResumeGraph { graph } => self.resume_graph(*graph, None),
-            Command::Restore(command) => self.restore_command(*command),
+            Command::Resume { graph, deadlines } => self.resume_graph(*graph, *deadlines),
+            Command::Restore(RestoreCommand::PreviousLease { ttl }) => Ok(self.wait_for_previous_lease(*ttl)),
             Command::RetryGraph(retry) => self.retry_graph(retry),
             Command::RemoveGraph { graph, dedupe_window } => self.remove_graph(*graph, *dedupe_window),
             Command::Decide(decision) => self.decide(decision),

@@ -2,6 +2,7 @@
 
 mod access;
 mod archive;
+mod backup;
 mod blocker;
 mod codec_error;
 mod drill;
@@ -28,6 +29,7 @@ use crate::state::{
 };
 pub use access::{AccessCommand, AccessEvent};
 pub use archive::ArchiveCommand;
+pub use backup::BackupCommand;
 pub use blocker::{Blocker, BlockerState};
 pub use codec_error::CodecError;
 pub use drill::DrillCommand;
@@ -67,7 +69,8 @@ pub enum Command {
     },
     /// Submits a graph.
     Submit(GraphSource),
-    /// Cancels a graph.
+    /// Cancels a graph according to its `on_cancel`.
+    #[deprecated(since = "0.3.0", note = "use `Command::Cancel`")]
     CancelGraph {
         /// The graph.
         graph: GraphNo,
@@ -78,6 +81,7 @@ pub enum Command {
         graph: GraphNo,
     },
     /// Resumes a paused graph.
+    #[deprecated(since = "0.3.0", note = "use `Command::Resume`")]
     ResumeGraph {
         /// The graph.
         graph: GraphNo,
@@ -215,12 +219,31 @@ pub enum Command {
     DefineTool(Box<Tool>),
     /// A command about bundles, the object store or an upload of outputs. Needs feature level 3.
     Files(Box<FilesCommand>),
-    /// A command about a condition, a sub-graph, an approval or a clean-up. Needs feature level 3.
+    /// A command about a condition, a sub-graph, an approval or a graph's memory. Needs feature level 3.
     Flow(Box<FlowCommand>),
     /// A command about capacities, reservations or usage. Needs feature level 3.
     Resources(Box<ResourceCommand>),
     /// Submits all of these encoded graphs, or none if one is refused. Needs feature level 3.
     SubmitBatch(Vec<Arc<[u8]>>),
+    /// Cancels a graph.
+    Cancel {
+        /// The graph.
+        graph: GraphNo,
+        /// Whether the nodes with `when: always` still run; `None` follows the graph's `on_cancel`. `false` also stops
+        /// a clean-up that has begun. A choice needs feature level 3.
+        cleanup: Option<bool>,
+    },
+    /// Resumes a paused graph.
+    Resume {
+        /// The graph.
+        graph: GraphNo,
+        /// What becomes of the deadlines that passed while a restored graph was paused. A choice needs feature level 3.
+        deadlines: Option<PassedDeadlines>,
+    },
+    /// A step of an automatic backup. Needs feature level 3.
+    Backup(BackupCommand),
+    /// A change of the archive. Needs feature level 3.
+    Archive(Box<ArchiveCommand>),
 }
 
 impl Command {

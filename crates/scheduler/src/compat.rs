@@ -1,8 +1,9 @@
-//! Keeps the commands and functions of releases 0.1.0 and 0.1.1 working.
+//! Keeps the commands and functions of earlier releases working.
 //!
-//! Format versions 1 and 2 have three commands that define a tool, define schedules without a bundle, and mark a
-//! permanent failure by a prefix in its message. These forms are upgraded when they are applied. A current command is
-//! stored in the oldest form that can express it.
+//! Format versions 1 and 2 have three commands that define a tool. They define a schedule without a bundle, cancel and
+//! resume a graph without a choice, end a drill without results, and mark a permanent failure by a prefix in its
+//! message. These forms are upgraded when they are applied. A current command is stored in the oldest form that can
+//! express it.
 
 #![expect(deprecated, reason = "this module converts the deprecated commands")]
 
@@ -10,11 +11,13 @@ use std::borrow::Cow;
 use std::sync::Arc;
 
 use antfarm_model::{
-    FeatureLevel, ForagerNo, Graph, Incarnation, NodeNo, PERMANENT_FAILURE, ProtocolLevel, RenderError, Span,
+    FeatureLevel, ForagerNo, Graph, Incarnation, Manifest, NodeNo, PERMANENT_FAILURE, ProtocolLevel, RenderError, Span,
     ToolLimits, Workflow,
 };
 
-use crate::command::{AttemptOutcome, Command, Entry, GraphSource, LeaseCommand, LimitedTool, ScheduleCommand};
+use crate::command::{
+    AttemptOutcome, Command, DrillCommand, Entry, GraphSource, LeaseCommand, LimitedTool, ScheduleCommand,
+};
 use crate::machine::State;
 use crate::state::{AttemptHistory, GraphRecord, Instance, RestorePlan, Tool};
 pub use crate::state::{AttemptHistory as Story, Penalties as Standing, ToolQuarantine as ToolStanding};
@@ -37,27 +40,33 @@ impl GraphRecord {
 }
 
 impl Command {
-    /// Converts a command of an earlier release to its current form; `None` if it is already current.
+    /// The current form of a command, which may be one of an earlier release.
+    #[doc(hidden)]
     #[expect(clippy::wildcard_enum_match_arm, reason = "no newer command has a released form to upgrade")]
-    pub(crate) fn upgraded(&self) -> Option<Self> {
-        let (manifest, disconnect_grace, limits) = match self {
-            Self::PutTool(manifest) => (manifest, None, ToolLimits::default()),
-            Self::PutLimitedTool(tool) => (&tool.manifest, tool.grace, tool.limits),
-            Self::Lease(LeaseCommand::PutToolWithGrace { manifest, grace }) => {
-                (manifest, Some(*grace), ToolLimits::default())
-            }
-            Self::End { forager, attempts, outcome } => {
-                return Some(Self::End { forager: *forager, attempts: *attempts, outcome: outcome.upgraded()? });
-            }
-            Self::Schedule(ScheduleCommand::Put(definition)) => {
-                return Some(Self::Schedule(ScheduleCommand::Define {
-                    definition: Arc::clone(definition),
-                    bundle: None,
-                }));
-            }
-            _ => return None,
+    pub fn upgraded(&self) -> Cow<'_, Self> {
+        let tool = |manifest: &Manifest, disconnect_grace, limits| {
+            Self::define_tool(Tool { disconnect_grace, limits, ..manifest.clone().into() })
         };
-        Some(Self::define_tool(Tool { disconnect_grace, limits, ..manifest.clone().into() }))
+        Cow::Owned(match self {
+            Self::PutTool(manifest) => tool(manifest, None, ToolLimits::default()),
+            Self::PutLimitedTool(limited) => tool(&limited.manifest, limited.grace, limited.limits),
+            Self::Lease(LeaseCommand::PutToolWithGrace { manifest, grace }) => {
+                tool(manifest, Some(*grace), ToolLimits::default())
+            }
+            Self::End { forager, attempts, outcome } => match outcome.upgraded() {
+                Some(outcome) => Self::End { forager: *forager, attempts: *attempts, outcome },
+                None => return Cow::Borrowed(self),
+            },
+            Self::Schedule(ScheduleCommand::Put(definition)) => {
+                Self::Schedule(ScheduleCommand::Define { definition: Arc::clone(definition), bundle: None })
+            }
+            &Self::CancelGraph { graph } => Self::Cancel { graph, cleanup: None },
+            &Self::ResumeGraph { graph } => Self::Resume { graph, deadlines: None },
+            &Self::Drill(DrillCommand::End { id, outcome }) => {
+                Self::Drill(DrillCommand::Finish { id, outcome, results: Vec::new() })
+            }
+            _ => return Cow::Borrowed(self),
+        })
     }
 
     /// The oldest form that expresses the command.
@@ -80,6 +89,11 @@ impl Command {
             }
             Self::Schedule(ScheduleCommand::Define { definition, bundle: None }) => {
                 Self::Schedule(ScheduleCommand::Put(Arc::clone(definition)))
+            }
+            &Self::Cancel { graph, cleanup: None } => Self::CancelGraph { graph },
+            &Self::Resume { graph, deadlines: None } => Self::ResumeGraph { graph },
+            Self::Drill(DrillCommand::Finish { id, outcome, results }) if results.is_empty() => {
+                Self::Drill(DrillCommand::End { id: *id, outcome: *outcome })
             }
             _ => return Cow::Borrowed(self),
         })

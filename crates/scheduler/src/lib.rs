@@ -60,8 +60,8 @@ pub use storage::{LoadError, Snapshot};
 // The following exports are for Antfarm's own crates, and may change in any release.
 #[doc(hidden)]
 pub use command::{
-    ArchiveCommand, Blocker, BlockerState, FilesCommand, FlowCommand, PassedDeadlines, RequestCommand, ResourceCommand,
-    RestoreCommand,
+    ArchiveCommand, BackupCommand, Blocker, BlockerState, FilesCommand, FlowCommand, PassedDeadlines, RequestCommand,
+    ResourceCommand, RestoreCommand,
 };
 #[doc(hidden)]
 pub use decide::{Evaluated, Evaluations, Growth, ItemKeys, Room, assign_exhaustively};

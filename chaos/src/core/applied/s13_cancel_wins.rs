@@ -10,7 +10,7 @@ use crate::checkers::Violation;
 pub(super) fn check(applied: &Applied) -> Result<(), Violation> {
     let mut cancelled = BTreeMap::new();
     for (index, command) in applied.accepted_commands() {
-        if let Command::CancelGraph { graph } = command {
+        if let Command::Cancel { graph, cleanup: _ } = command {
             cancelled.entry(*graph).or_insert(index);
         }
         if let Command::RetryGraph(retry) = command

@@ -32,7 +32,7 @@ impl World {
 
     pub(super) fn cancel(&mut self) {
         if let Some(graph) = self.any_graph(|_| true) {
-            self.propose_anywhere(&[Command::CancelGraph { graph }]);
+            self.propose_anywhere(&[Command::Cancel { graph, cleanup: None }]);
         }
     }
 

@@ -110,7 +110,7 @@ fn not_before(trial: &mut Trial, n: u32) {
 
 fn pause(trial: &mut Trial, n: u32, root: fn(u32) -> Node) {
     trial.submit(1, Continue, (0..n).map(root));
-    let (pause, resume) = (Command::PauseGraph { graph: GRAPH }, Command::ResumeGraph { graph: GRAPH });
+    let (pause, resume) = (Command::PauseGraph { graph: GRAPH }, Command::Resume { graph: GRAPH, deadlines: None });
     trial.apply([pause, resume.clone()].into_iter().cycle().take(101).collect());
     trial.apply(vec![resume]);
     trial.expect(Ready, n);
@@ -122,7 +122,7 @@ fn cancel_while_running(trial: &mut Trial, n: u32) {
     trial.submit(1, Continue, (0..n).map(node));
     let ids: Vec<_> = (0..(n / 10).min(20_000)).map(|at| id(at, 0)).collect();
     let batches: Vec<_> = ids.chunks(trial.batch).map(|batch| trial.assign(batch)).collect();
-    trial.apply(vec![Command::CancelGraph { graph: GRAPH }]);
+    trial.apply(vec![Command::Cancel { graph: GRAPH, cleanup: None }]);
     trial.expect(Cancelled, n);
     for batch in batches {
         trial.report(&batch, |_| AttemptOutcome::Cancelled { started: true });

@@ -59,7 +59,7 @@ impl Trial {
         trial.measured = Measured::default();
         shape(&mut trial, nodes);
         let active = trial.state.graphs_from(GraphNo(0)).filter(|graph| graph.finished_at.is_none());
-        trial.apply(active.map(|graph| Command::CancelGraph { graph: graph.no }).collect());
+        trial.apply(active.map(|graph| Command::Cancel { graph: graph.no, cleanup: None }).collect());
         let all = trial.state.graphs_from(GraphNo(0));
         trial.apply(all.map(|graph| Command::RemoveGraph { graph: graph.no, dedupe_window: Span(1) }).collect());
         trial.measured

@@ -63,7 +63,7 @@ fn removal_ms(nodes: u32) -> f64 {
     let mut fixture = Fixture::empty();
     fixture.submit(&linked(0, nodes, "noop"));
     let graph = GraphNo(1);
-    fixture.apply(vec![Command::CancelGraph { graph }]);
+    fixture.apply(vec![Command::Cancel { graph, cleanup: None }]);
     let began = Instant::now();
     fixture.apply(vec![Command::RemoveGraph { graph, dedupe_window: Span::from_secs(60) }]);
     let took = millis_since(began);

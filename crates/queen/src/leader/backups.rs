@@ -1,10 +1,10 @@
 //! Takes, verifies and prunes automatic backups, in a task beside the leader's loop.
 //!
 //! ```text
-//! BeginBackup ─▶ pack, load ─▶ compare digests ─▶ write, read back ─▶ KeepBackup ─▶ receipt ─▶ ForgetBackups ─▶ delete
+//! Begin ─▶ pack, load ─▶ compare digests ─▶ write, read back ─▶ Keep ─▶ receipt ─▶ Forget ─▶ delete
 //! ```
 //!
-//! The steps after `KeepBackup` follow from the state, so the next leader completes them. A deletion needs a committed
+//! The steps after `Keep` follow from the state, so the next leader completes them. A deletion needs a committed
 //! state in which the backup is obsolete, so a deposed leader deletes nothing that the cluster keeps.
 
 use std::io::Cursor;
@@ -13,7 +13,7 @@ use std::time::Duration;
 
 use antfarm_model::{GraphNo, LogIndex, Namespace, Span, StoreMarker, WallTime};
 use antfarm_replication::backup::{self, BackupError};
-use antfarm_scheduler::{BackupRecord, FilesCommand, InstanceState, Refusal, Rule, State};
+use antfarm_scheduler::{BackupCommand, BackupRecord, Command, InstanceState, Refusal, Rule, State};
 use antfarm_store::{BackupId, BackupReceipt, ListedBackup, Receipt, Store, StoreError};
 use bytes::Bytes;
 use tokio::sync::oneshot;
@@ -165,7 +165,7 @@ impl Task {
             let pending = state.backups().pending.as_ref()?;
             (pending.taken_at == taken_at && pins_all_files(pending, state)).then(|| (pending.index, state.snapshot()))
         });
-        self.propose(FilesCommand::BeginBackup { taken_at }).await?;
+        self.propose(BackupCommand::Begin { taken_at }).await?;
         let (index, snapshot) = begun.await.ok().flatten().ok_or(Failure::Overtaken)?;
 
         let (id, cluster) = (BackupId { namespace: self.namespace, index }, shared.config.cluster_id.clone());
@@ -194,7 +194,7 @@ impl Task {
         let bytes = packed.len();
         self.store.put_backup(id, packed.clone()).await?;
         self.read_back(id, &packed).await?;
-        self.propose(FilesCommand::KeepBackup { index }).await?;
+        self.propose(BackupCommand::Keep { index }).await?;
         tracing::info!(url = self.store.backup_url(id), bytes, is_confirmed, "backup taken and verified");
         Ok(is_confirmed.then_some(index))
     }
@@ -268,7 +268,7 @@ impl Task {
             let held = last_confirmed.filter(|_| self.shared.replica.members().borrow().len() > 1);
             let before = held.map_or(backups.kept[excess].index, |held| held.index.min(backups.kept[excess].index));
             if before > backups.kept[0].index {
-                self.propose(FilesCommand::ForgetBackups { before }).await?;
+                self.propose(BackupCommand::Forget { before }).await?;
                 backups = read();
             }
         }
@@ -295,8 +295,8 @@ impl Task {
         marker.map(drop).ok_or_else(|| Failure::OtherStore { detail: self.shared.store.status().1 })
     }
 
-    async fn propose(&self, command: FilesCommand) -> Result<(), Failure> {
-        let answers = self.shared.proposal_queue.propose(vec![command.into()]).await?;
+    async fn propose(&self, command: BackupCommand) -> Result<(), Failure> {
+        let answers = self.shared.proposal_queue.propose(vec![Command::Backup(command)]).await?;
         Ok(answers.into_iter().try_for_each(|answer| answer.map(drop))?)
     }
 

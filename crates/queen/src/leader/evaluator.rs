@@ -104,10 +104,7 @@ fn count<'a>(context: &Context, applied: impl Iterator<Item = &'a FlowCommand>) 
                         metrics.child_started();
                     }
                 }
-                FlowCommand::Answer { .. }
-                | FlowCommand::Cancel { .. }
-                | FlowCommand::Defer { .. }
-                | FlowCommand::Outgrown { .. } => {}
+                FlowCommand::Answer { .. } | FlowCommand::Defer { .. } | FlowCommand::Outgrown { .. } => {}
             }
         }
     });

@@ -181,11 +181,12 @@ fn size_of_command(command: &Command) -> usize {
         Command::Decide(_) => 1 << 17,
         Command::Lease(LeaseCommand::Leave { unconfirmed, .. }) => 130 + unconfirmed.len() * 32,
         Command::Drill(DrillCommand::Start { plan, .. }) => plan.len(),
-        Command::Drill(DrillCommand::Report { results, .. }) => {
+        Command::Drill(DrillCommand::Finish { results, .. }) => {
             results.iter().map(|result| size_of_val(result) + result.name.as_str().len() + result.detail.len()).sum()
         }
         Command::Schedule(command) => command.size(),
         Command::Files(command) => command.size(),
+        Command::Archive(command) => command.size(),
         Command::Flow(command) => command.size(),
         Command::Resources(command) => command.size(),
         Command::DefineTool(tool) => tool.resources.bytes(),
@@ -203,6 +204,9 @@ fn size_of_command(command: &Command) -> usize {
         | Command::DeleteTool { .. }
         | Command::Submit(GraphSource::Uploaded { .. })
         | Command::CancelGraph { .. }
+        | Command::Cancel { .. }
+        | Command::Resume { .. }
+        | Command::Backup(_)
         | Command::PauseGraph { .. }
         | Command::ResumeGraph { .. }
         | Command::RetryGraph(_)

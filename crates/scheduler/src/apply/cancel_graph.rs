@@ -1,4 +1,4 @@
-//! `CancelGraph`: stops assigning a graph's instances and cancels its open attempts.
+//! `Cancel`: stops assigning a graph's instances and cancels its open attempts.
 
 use antfarm_model::{GraphNo, OnCancel};
 

@@ -14,8 +14,9 @@ impl Step<'_> {
         match command {
             DrillCommand::Start { id, plan, ttl } => self.start_drill(*id, plan, *ttl),
             DrillCommand::Renew { id, ttl } => self.renew_drill(*id, *ttl),
-            DrillCommand::End { id, outcome } => self.end_drill(*id, *outcome, &[]),
-            DrillCommand::Report { id, outcome, results } => self.end_drill(*id, *outcome, results),
+            #[expect(deprecated, reason = "released commands stay valid")]
+            DrillCommand::End { .. } => unreachable!("upgraded to `Finish`"),
+            DrillCommand::Finish { id, outcome, results } => self.end_drill(*id, *outcome, results),
         }
     }
 

@@ -1,13 +1,11 @@
 //! Applies a [`FilesCommand`].
 
-use std::sync::Arc;
-
-use antfarm_model::{ForagerNo, StoreMarker, WallTime};
+use antfarm_model::{ForagerNo, StoreMarker};
 
 use super::{Answer, Step};
 use crate::command::{FilesCommand, Refusal};
 use crate::index::Timer;
-use crate::state::{AttemptId, BackupRecord, CancelReason, InstanceId, InstanceState, Reply};
+use crate::state::{AttemptId, CancelReason, InstanceId, InstanceState, Reply};
 
 impl Step<'_> {
     pub(super) fn files(&mut self, command: &FilesCommand) -> Answer {
@@ -20,33 +18,8 @@ impl Step<'_> {
                 self.registration(*forager, *incarnation)?.change_files(|files| files.marker = *marker);
                 Ok(Reply::Done)
             }
-            FilesCommand::Archive(command) => self.archive(command),
             FilesCommand::Uploading { forager, attempt } => self.uploading(*forager, *attempt),
-            FilesCommand::BeginBackup { taken_at } => Ok(self.begin_backup(*taken_at)),
-            FilesCommand::KeepBackup { index } => {
-                self.state.core.files.backups.keep(*index);
-                Ok(Reply::Done)
-            }
-            FilesCommand::ForgetBackups { before } => {
-                self.state.core.files.backups.forget_before(*before);
-                Ok(Reply::Done)
-            }
         }
-    }
-
-    /// O(graphs).
-    fn begin_backup(&mut self, taken_at: WallTime) -> Reply {
-        let core = &mut self.state.core;
-        let open = || core.graphs.values().filter(|graph| graph.finished_at.is_none());
-        let backup = BackupRecord {
-            index: core.applied.index,
-            taken_at,
-            graphs: core.graphs.len() as u64,
-            open_graphs: open().count() as u64,
-            pinned: open().filter(|graph| graph.shape.has_outputs()).map(|graph| graph.no).collect(),
-        };
-        core.files.backups.pending = Some(Arc::new(backup));
-        Reply::Done
     }
 
     fn set_store(&mut self, marker: StoreMarker, replaces: Option<StoreMarker>) -> Answer {

@@ -22,7 +22,6 @@ impl Step<'_> {
             FlowCommand::Answer { instance, run, ref value, ref by, ref why } => {
                 self.answer(instance, run, value.as_ref(), by, why)
             }
-            FlowCommand::Cancel { graph, cleanup } => self.cancel_graph(graph, Some(cleanup)),
             FlowCommand::Defer { .. } => Ok(Reply::Done), // it took effect at the start of the entry
             FlowCommand::Outgrown { instance, run, needed, limit } => self.fail_outgrown(instance, run, needed, limit),
         }

@@ -1,4 +1,4 @@
-//! `PauseGraph` and `ResumeGraph`: suspend and resume assignments for a graph.
+//! `PauseGraph` and `Resume`: suspend and resume assignments for a graph.
 
 use antfarm_model::GraphNo;
 

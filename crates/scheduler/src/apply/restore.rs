@@ -4,10 +4,10 @@ use std::sync::Arc;
 
 use antfarm_model::{Fence, GraphNo, LogIndex, NodeNo, Span};
 
+use super::Step;
 use super::draft::Drafts;
 use super::failure::Failure;
-use super::{Answer, Step};
-use crate::command::{Activation, RestoreCommand};
+use crate::command::Activation;
 use crate::index::Wait;
 use crate::levels::Rule;
 use crate::machine::State;
@@ -211,17 +211,7 @@ impl Step<'_> {
         Reply::Done
     }
 
-    pub(super) fn restore_command(&mut self, command: RestoreCommand) -> Answer {
-        match command {
-            RestoreCommand::Resume { graph, deadlines } => self.resume_graph(graph, Some(deadlines)),
-            RestoreCommand::PreviousLease { ttl } => {
-                self.wait_for_previous_lease(ttl);
-                Ok(Reply::Done)
-            }
-        }
-    }
-
-    fn wait_for_previous_lease(&mut self, ttl: Span) {
+    pub(super) fn wait_for_previous_lease(&mut self, ttl: Span) -> Reply {
         let drift_percent = self.state.settings().map_or(Policy::default().drift_percent, |it| it.policy.drift_percent);
         if let Some(Restore { activated: Some(activated), predecessor: Some(predecessor), .. }) =
             &mut self.state.core.restore
@@ -230,5 +220,6 @@ impl Step<'_> {
             let wait = LeaseTerms { ttl: predecessor.lease, drift_percent }.patience();
             activated.leases_end = activated.leases_end.max(predecessor.replaced_at.plus(wait));
         }
+        Reply::Done
     }
 }

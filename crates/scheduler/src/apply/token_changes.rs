@@ -3,7 +3,7 @@
 use antfarm_model::{GraphNo, Name};
 
 use super::{Answer, Step};
-use crate::command::{AccessEvent, Command, Event, FilesCommand, FlowCommand, RestoreCommand, ScheduleCommand};
+use crate::command::{AccessEvent, Command, Event, FilesCommand, FlowCommand, ScheduleCommand};
 use crate::state::{InstanceId, ScheduleEvent, TokenChange, VerdictKind};
 
 impl Step<'_> {
@@ -39,24 +39,13 @@ impl Step<'_> {
         let of_graph = |action, graph| Some((action, self.graph_id(graph)?.to_string())).filter(|_| !events.is_empty());
         let of_forager = |action, forager| Some((action, self.state.forager(forager)?.name.to_string()));
         match command {
-            Command::CancelGraph { graph } => of_graph("graph_cancelled", *graph),
-            Command::Flow(command) => match &**command {
-                FlowCommand::Cancel { graph, .. } => of_graph("graph_cancelled", *graph),
-                FlowCommand::Answer { instance, value: Some(_), .. } => {
-                    Some(("node_approved", self.instance_path(*instance)?))
-                }
-                FlowCommand::Answer { instance, value: None, .. } => {
-                    Some(("node_rejected", self.instance_path(*instance)?))
-                }
-                FlowCommand::Verdict { .. }
-                | FlowCommand::StartChild { .. }
-                | FlowCommand::Defer { .. }
-                | FlowCommand::Outgrown { .. } => None,
-            },
-            Command::PauseGraph { graph } => of_graph("graph_paused", *graph),
-            Command::ResumeGraph { graph } | Command::Restore(RestoreCommand::Resume { graph, .. }) => {
-                of_graph("graph_resumed", *graph)
+            Command::Cancel { graph, .. } => of_graph("graph_cancelled", *graph),
+            Command::Flow(command) => {
+                let FlowCommand::Answer { instance, value, .. } = &**command else { return None };
+                Some((if value.is_some() { "node_approved" } else { "node_rejected" }, self.instance_path(*instance)?))
             }
+            Command::PauseGraph { graph } => of_graph("graph_paused", *graph),
+            Command::Resume { graph, .. } => of_graph("graph_resumed", *graph),
             Command::RetryGraph(retry) => of_graph("graph_retried", retry.graph),
             Command::Decide(decision) => {
                 let action = match decision.verdict.kind() {
@@ -76,6 +65,7 @@ impl Step<'_> {
                 FilesCommand::SetStore { .. } => Some(("store_adopted", String::new())),
                 _ => None,
             },
+            Command::Archive(_) => None,
             // The last event counts, because creating a token can first revoke an expired one.
             _ => events.iter().rev().find_map(describe_event),
         }

@@ -3,7 +3,7 @@
 use antfarm_model::{BatchId, Elapsed, GraphNo, LogIndex, Series, Span};
 use serde::{Deserialize, Serialize};
 
-use super::{Command, FilesCommand};
+use super::Command;
 
 /// A change of the archive. A head moves by compare-and-set, so a batch counts only if it extends the current one.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -41,7 +41,8 @@ impl ArchiveCommand {
         }
     }
 
-    pub(crate) fn size(&self) -> usize {
+    /// An upper bound on the command's encoded size in bytes.
+    pub fn size(&self) -> usize {
         let graphs = if let Self::Graphs { archived, .. } = self { size_of_val(&**archived) } else { 0 };
         size_of::<Self>() + graphs
     }
@@ -49,6 +50,6 @@ impl ArchiveCommand {
 
 impl From<ArchiveCommand> for Command {
     fn from(command: ArchiveCommand) -> Self {
-        FilesCommand::Archive(command).into()
+        Self::Archive(Box::new(command))
     }
 }

@@ -26,21 +26,21 @@ pub enum DrillCommand {
         /// The time until the drill expires.
         ttl: Span,
     },
-    /// Ends the drill. Only the first outcome is recorded, and `Expired` is accepted only after the expiry time.
+    /// Ends the drill without results.
+    #[deprecated(since = "0.3.0", note = "use `DrillCommand::Finish`")]
     End {
         /// The latest drill.
         id: DrillId,
         /// How the drill ended.
         outcome: DrillOutcome,
     },
-    /// Reports what the running drill measured, which also ends it. Needs feature level 3.
-    #[doc(hidden)]
-    Report {
+    /// Ends the drill. Only the first outcome is recorded, and `Expired` is accepted only after the expiry time.
+    Finish {
         /// The latest drill.
         id: DrillId,
         /// How the run ended as a whole.
         outcome: DrillOutcome,
-        /// The result of each drill in the run.
+        /// The result of each drill in the run. Results need feature level 3.
         results: Vec<DrillResult>,
     },
 }

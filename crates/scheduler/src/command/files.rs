@@ -1,11 +1,11 @@
-//! The commands about bundles, the object store, uploads of outputs and backups.
+//! The commands about bundles, the object store and uploads of outputs.
 
 use std::sync::Arc;
 
-use antfarm_model::{ContentDigest, ForagerNo, Incarnation, LogIndex, StoreMarker, WallTime};
+use antfarm_model::{ContentDigest, ForagerNo, Incarnation, StoreMarker};
 use serde::{Deserialize, Serialize};
 
-use super::{ArchiveCommand, Command, GraphSource};
+use super::{Command, GraphSource};
 use crate::state::AttemptId;
 
 /// A command about files. Each is safe to repeat.
@@ -56,30 +56,12 @@ pub enum FilesCommand {
         /// The attempt.
         attempt: AttemptId,
     },
-    /// Begins an automatic backup in place of any pending one, and pins the files of the open graphs.
-    BeginBackup {
-        /// The leader's clock.
-        taken_at: WallTime,
-    },
-    /// Records that the pending backup was read back and loaded. Does nothing if another has begun since.
-    KeepBackup {
-        /// The entry that began the backup.
-        index: LogIndex,
-    },
-    /// Forgets older backups, but never the newest. This permits their deletion.
-    ForgetBackups {
-        /// The oldest backup that stays.
-        before: LogIndex,
-    },
-    /// A change of the archive in the store.
-    Archive(ArchiveCommand),
 }
 
 impl FilesCommand {
     /// The size of the command's variable-length fields.
     pub fn size(&self) -> usize {
         match self {
-            Self::Archive(command) => command.size(),
             Self::UploadBundle { bytes, .. } | Self::PutBundle { source: GraphSource::Inline(bytes), .. } => {
                 bytes.len()
             }
@@ -87,10 +69,7 @@ impl FilesCommand {
             | Self::KeepBundle { .. }
             | Self::SetStore { .. }
             | Self::ForagerStore { .. }
-            | Self::Uploading { .. }
-            | Self::BeginBackup { .. }
-            | Self::KeepBackup { .. }
-            | Self::ForgetBackups { .. } => 0,
+            | Self::Uploading { .. } => 0,
         }
     }
 }

@@ -1,4 +1,4 @@
-//! The commands about conditions, sub-graphs, approvals and clean-up.
+//! The commands about conditions, sub-graphs, approvals and the memory of graphs.
 
 use std::sync::Arc;
 
@@ -45,13 +45,6 @@ pub enum FlowCommand {
         /// The reason, which may be empty.
         why: Arc<str>,
     },
-    /// Cancels a graph regardless of its `on_cancel`.
-    Cancel {
-        /// The graph.
-        graph: GraphNo,
-        /// Whether the nodes with `when: always` still run. `false` also stops a clean-up that has begun.
-        cleanup: bool,
-    },
     /// Keeps this entry from running the tasks of graphs that have no room to grow. They stay in the backlog.
     Defer {
         /// The graphs.
@@ -79,7 +72,7 @@ impl FlowCommand {
             Self::StartChild { child: Ok(encoded), .. } => encoded.len(),
             Self::Answer { value, by, why, .. } => value.as_deref().map_or(0, str::len) + by.len() + why.len(),
             Self::Defer { graphs } => 9 * graphs.len(),
-            Self::Verdict { .. } | Self::Cancel { .. } | Self::Outgrown { .. } => 0,
+            Self::Verdict { .. } | Self::Outgrown { .. } => 0,
         }
     }
 }

@@ -1,6 +1,6 @@
 //! The commands that apply only to a cluster restored from a backup.
 
-use antfarm_model::{ForagerNo, GraphNo, Span, WallTime};
+use antfarm_model::{ForagerNo, Span, WallTime};
 use serde::{Deserialize, Serialize};
 
 use crate::state::Restore;
@@ -8,13 +8,6 @@ use crate::state::Restore;
 /// A command that applies only to a cluster restored from a backup.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum RestoreCommand {
-    /// Like `ResumeGraph`, for a restored graph whose deadlines passed while it was paused.
-    Resume {
-        /// The graph.
-        graph: GraphNo,
-        /// Whether to waive the passed deadlines or let their nodes expire.
-        deadlines: PassedDeadlines,
-    },
     /// Reports the length of a lease that the previous cluster granted. The restored cluster then waits at least this
     /// long, because other foragers may hold such leases too.
     PreviousLease {

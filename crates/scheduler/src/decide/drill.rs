@@ -12,13 +12,13 @@ const MAX_GRAPHS: usize = 256;
 pub(super) fn clean_up(state: &State, in_flight: &InFlight, now: Now) -> Vec<Command> {
     let Some(&Drill { id, expires_at, outcome, .. }) = state.drill() else { return Vec::new() };
     if outcome.is_none() {
-        let expire = Command::Drill(DrillCommand::End { id, outcome: DrillOutcome::Expired });
+        let expire = Command::Drill(DrillCommand::Finish { id, outcome: DrillOutcome::Expired, results: Vec::new() });
         return (expires_at <= now.elapsed).then_some(expire).into_iter().collect();
     }
     let graphs = state.canary_graphs(id).take(MAX_GRAPHS).filter_map(|record| {
         let graph = record.no;
         if !matches!(record.phase, GraphPhase::Stopped(_)) {
-            return Some(Command::CancelGraph { graph });
+            return Some(Command::Cancel { graph, cleanup: None });
         }
         let is_idle = record.finished_at.is_some() && state.open_attempts(graph).next().is_none();
         (is_idle && !in_flight.removes_graph(graph))

@@ -132,6 +132,10 @@ impl InFlight {
                 | Command::DeleteTool { .. }
                 | Command::Upload { .. }
                 | Command::CancelGraph { .. }
+                | Command::Cancel { .. }
+                | Command::Resume { .. }
+                | Command::Backup(_)
+                | Command::Archive(_)
                 | Command::PauseGraph { .. }
                 | Command::ResumeGraph { .. }
                 | Command::RetryGraph(_)

@@ -170,7 +170,8 @@ fn a_graph_keeps_its_first_submitter_until_it_is_removed() {
     cluster.apply(vec![author("first"), submit(), author("second"), submit()]);
     reload(&mut cluster);
     assert_eq!(cluster.state.submitter(graph), Some(&name("first")));
-    cluster.apply(vec![Command::CancelGraph { graph }, Command::RemoveGraph { graph, dedupe_window: Span(1) }]);
+    cluster
+        .apply(vec![Command::Cancel { graph, cleanup: None }, Command::RemoveGraph { graph, dedupe_window: Span(1) }]);
     assert_eq!(cluster.state.submitter(graph), None);
 }
 

@@ -17,7 +17,7 @@ fn archiving() -> Cluster {
     cluster.apply(vec![Command::RaiseFeatureLevel { level: FeatureLevel::V3 }, turn_on]);
     cluster.tool("t", CostClass::Io, EffectClass::Pure);
     for graph in GRAPHS {
-        cluster.apply(vec![submit(&format!("g{}", graph.0)), Command::CancelGraph { graph }]);
+        cluster.apply(vec![submit(&format!("g{}", graph.0)), Command::Cancel { graph, cleanup: None }]);
     }
     cluster
 }
@@ -61,7 +61,7 @@ fn a_batch_changes_nothing_if_one_of_its_graphs_was_retried_or_deleted() {
     let (mut cluster, graph) = (archiving(), GRAPHS[1]);
     for (change, refusal) in [
         (Command::RetryGraph(Retry { graph, run: 1, from: None, repeat_irrevocable: false }), Refusal::GraphActive),
-        (Command::CancelGraph { graph }, Refusal::GraphActive),
+        (Command::Cancel { graph, cleanup: None }, Refusal::GraphActive),
         (Command::RemoveGraph { graph, dedupe_window: Span(1) }, Refusal::UnknownGraph),
     ] {
         cluster.apply_one(change).expect("it is allowed");
@@ -86,7 +86,7 @@ fn an_excerpt_loads_as_a_state_with_only_that_graph() {
 fn changes_with_a_token_and_an_effect_are_pending_until_a_batch_covers_them() {
     let (mut cluster, graph) = (archiving(), GraphNo(3));
     let delete = Command::RemoveGraph { graph, dedupe_window: Span(1) };
-    cluster.apply(by_token([submit("g3"), submit("g3"), delete.clone(), Command::CancelGraph { graph }]));
+    cluster.apply(by_token([submit("g3"), submit("g3"), delete.clone(), Command::Cancel { graph, cleanup: None }]));
     let through = cluster.state.applied().index;
     cluster.apply(by_token([delete]));
     let pending = |state: &State| -> Vec<_> {

@@ -44,7 +44,7 @@ fn all_commands_of_an_entry_from_a_stale_epoch_are_refused() {
         epoch: Epoch(1),
         wall: cluster.now.wall,
         elapsed: cluster.now.elapsed,
-        commands: vec![Command::CancelGraph { graph: GraphNo(1) }],
+        commands: vec![Command::Cancel { graph: GraphNo(1), cleanup: None }],
     };
     let outcome = cluster.state.apply(position, &entry);
     assert_eq!(outcome.answers, [Err(Refusal::StaleEpoch { decided: Epoch(1), written: Epoch(2) })]);

@@ -87,7 +87,7 @@ fn releasing_many_successors_continues_across_snapshots_and_elections() {
 #[test]
 fn cancelling_a_graph_discards_its_backlog_at_once() {
     let mut cluster = mid_fan_out();
-    cluster.apply_one(Command::CancelGraph { graph: GRAPH }).expect("it runs");
+    cluster.apply_one(Command::Cancel { graph: GRAPH, cleanup: None }).expect("it runs");
     assert_eq!(record(&cluster).counts().of(InstanceState::Cancelled), 200);
     assert!(!cluster.state.has_backlog());
     cluster.apply_one(Command::RemoveGraph { graph: GRAPH, dedupe_window: Span(1) }).expect("it has finished");
@@ -120,8 +120,8 @@ fn a_graph_gets_no_assignments_while_a_pause_or_cancellation_is_still_dequeuing_
     let mut cluster = cluster(Some(128));
     let ready = |cluster: &Cluster| CostClass::ALL.map(|class| cluster.state.ready_count(class)).iter().sum::<u64>();
     cluster.submit(&graph("", "", 29, |at| format!("deadline: {}", after(at + 1)))).expect("it is valid");
-    for stop in [Command::PauseGraph { graph: GRAPH }, Command::CancelGraph { graph: GRAPH }] {
-        cluster.apply_one(Command::ResumeGraph { graph: GRAPH }).expect("it is active");
+    for stop in [Command::PauseGraph { graph: GRAPH }, Command::Cancel { graph: GRAPH, cleanup: None }] {
+        cluster.apply_one(Command::Resume { graph: GRAPH, deadlines: None }).expect("it is active");
         drain(&mut cluster, |_| {});
         assert_eq!(ready(&cluster), 30);
         cluster.apply_one(stop).expect("it runs");

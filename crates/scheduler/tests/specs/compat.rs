@@ -3,8 +3,13 @@
 
 #![expect(deprecated, reason = "the released commands are the subject")]
 
-use antfarm_model::{CostClass, EffectClass, Elapsed, Epoch, FeatureLevel, Span, ToolLimits, WallTime};
-use antfarm_scheduler::{AttemptOutcome, Command, Entry, FailureKind, LeaseCommand, LimitedTool, Tool};
+use antfarm_model::{
+    CostClass, DrillId, EffectClass, Elapsed, Epoch, FeatureLevel, GraphNo, LogIndex, Span, ToolLimits, WallTime,
+};
+use antfarm_scheduler::{
+    ArchiveCommand, AttemptOutcome, BackupCommand, Command, DrillCommand, DrillOutcome, Entry, FailureKind, GraphState,
+    LeaseCommand, LimitedTool, PassedDeadlines, RestoreCommand, Tool,
+};
 
 use crate::cluster::{Cluster, manifest};
 
@@ -60,4 +65,51 @@ fn a_permanent_failure_is_stored_as_a_failure_with_a_message_prefix() {
     let truncated: String = marked.chars().take(Command::MAX_MESSAGE_BYTES / 4).collect();
     assert_eq!(cluster.instance(attempt.instance).closed[0].message.as_deref(), Some(truncated.as_str()));
     assert!(cluster.instance(attempt.instance).state.is_final());
+}
+
+#[test]
+fn a_command_without_a_choice_or_results_is_stored_as_the_released_one() {
+    let (graph, id, outcome) = (GraphNo(1), DrillId(2), DrillOutcome::Aborted);
+    let finish = DrillCommand::Finish { id, outcome, results: Vec::new() };
+    for (released, current) in [
+        (Command::CancelGraph { graph }, Command::Cancel { graph, cleanup: None }),
+        (Command::ResumeGraph { graph }, Command::Resume { graph, deadlines: None }),
+        (Command::Drill(DrillCommand::End { id, outcome }), Command::Drill(finish)),
+    ] {
+        assert_stored_alike(&released, &current);
+        assert_eq!(*released.upgraded(), current);
+    }
+}
+
+#[test]
+fn the_released_commands_still_resume_and_cancel_a_graph() {
+    let (mut cluster, graph) = (Cluster::new(), GraphNo(1));
+    cluster.submit("{id: g, nodes: {a: {tool: noop}}}").expect("accepted");
+    let mut state_after = |command| {
+        cluster.apply_one(command).expect("the graph has not ended");
+        cluster.state.graph(graph).expect("it exists").state()
+    };
+    assert_eq!(state_after(Command::PauseGraph { graph }), GraphState::Paused);
+    assert_eq!(state_after(Command::ResumeGraph { graph }), GraphState::Running);
+    assert_eq!(state_after(Command::CancelGraph { graph }), GraphState::Cancelled);
+}
+
+/// Version 3 stores these commands inside its groups `Restore` (2), `Files` (4) and `Flow` (8).
+#[test]
+fn commands_that_left_their_group_keep_their_bytes() {
+    let graph = GraphNo(40);
+    let cases: [(Command, &[u8]); 7] = [
+        (Command::Resume { graph, deadlines: Some(PassedDeadlines::Waive) }, &[2, 0, 40, 1]),
+        (Command::Restore(RestoreCommand::PreviousLease { ttl: Span(40) }), &[2, 1, 40]),
+        (Command::Backup(BackupCommand::Begin { taken_at: WallTime(40) }), &[4, 6, 40]),
+        (Command::Backup(BackupCommand::Keep { index: LogIndex(40) }), &[4, 7, 40]),
+        (Command::Backup(BackupCommand::Forget { before: LogIndex(40) }), &[4, 8, 40]),
+        (ArchiveCommand::Expire(Elapsed(40)).into(), &[4, 9, 1, 40]),
+        (Command::Cancel { graph, cleanup: Some(false) }, &[8, 3, 40, 0]),
+    ];
+    for (command, stored) in cases {
+        let bytes = [&[1, 3, 0, 1, 2, 3, 1], stored].concat();
+        assert_eq!(entry(&command).encode(), bytes, "{command:?}");
+        assert_eq!(Entry::decode(&bytes), Ok(entry(&command)));
+    }
 }

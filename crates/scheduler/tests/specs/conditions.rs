@@ -79,7 +79,7 @@ fn a_relative_deadline_counts_from_submission_and_its_expiry_triggers_failure_ha
 #[test]
 fn cancelling_a_graph_also_cancels_its_when_always_nodes() {
     let mut pipeline = Pipeline::new("nodes: {a: {tool: work}, clean: {tool: work, when: always}}");
-    pipeline.cluster.apply_one(Command::CancelGraph { graph: GRAPH }).expect("it runs");
+    pipeline.cluster.apply_one(Command::Cancel { graph: GRAPH, cleanup: None }).expect("it runs");
     assert_eq!(pipeline.confirm_cancel("a").states(), "cancelled: a=cancelled clean=cancelled");
     assert_eq!(pipeline.running(), [""; 0]);
 }

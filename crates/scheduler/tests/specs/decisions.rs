@@ -61,7 +61,7 @@ fn a_started_irrevocable_attempt_that_ends_without_an_exit_status_needs_a_decisi
         cluster.end(forager, attempt, cancelled()).expect("open");
     };
     let graph_cancelled = |cluster: &mut Cluster, forager: ForagerNo, attempt: AttemptId| {
-        cluster.apply_one(Command::CancelGraph { graph: attempt.instance.graph }).expect("it runs");
+        cluster.apply_one(Command::Cancel { graph: attempt.instance.graph, cleanup: None }).expect("it runs");
         cluster.end(forager, attempt, cancelled()).expect("open");
     };
     let lost = |cluster: &mut Cluster, forager: ForagerNo, _: AttemptId| {

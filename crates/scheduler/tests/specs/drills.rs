@@ -24,7 +24,7 @@ fn renew(id: DrillId) -> Command {
 }
 
 fn end(id: DrillId, outcome: DrillOutcome) -> Command {
-    Command::Drill(DrillCommand::End { id, outcome })
+    Command::Drill(DrillCommand::Finish { id, outcome, results: Vec::new() })
 }
 
 fn running() -> Cluster {
@@ -99,7 +99,8 @@ fn drill_commands_and_the_snapshot_record_match_the_golden_bytes() {
     let mut cluster = Cluster::new();
     cluster.apply(commands.clone());
     let entry = Entry { epoch: Epoch(1), wall: WallTime(2), elapsed: Elapsed(3), commands };
-    assert_eq!(Entry::decode(&entry.encode()).as_ref(), Ok(&entry));
+    let decoded = Entry::decode(&entry.encode()).expect("it decodes");
+    assert!(decoded.commands.iter().map(|command| command.upgraded().into_owned()).eq(entry.commands.clone()));
     let snapshot = cluster.state.snapshot();
     let stored = std::iter::once(entry.encode()).chain(snapshot.records().filter(|record| record[1] == 2));
     let hex = |bytes: Vec<u8>| bytes.iter().map(|byte| format!("{byte:02x}")).collect::<Vec<_>>().concat();
@@ -113,7 +114,7 @@ fn drill_commands_and_the_snapshot_record_match_the_golden_bytes() {
 pub(crate) fn report(id: DrillId, name: &str, outcome: DrillOutcome) -> Command {
     let name = Name::new(name).expect("it is a name");
     let results = vec![DrillResult { name, outcome, trials: 3, write_gap: Some(Span(40)), detail: "seen".into() }];
-    Command::Drill(DrillCommand::Report { id, outcome, results })
+    Command::Drill(DrillCommand::Finish { id, outcome, results })
 }
 
 fn running_at_level_3() -> Cluster {

@@ -59,7 +59,7 @@ fn a_lost_forager_is_kept_while_an_unfinished_graph_pins_a_node_to_it() {
     cluster.advance_time(WEEK);
     assert!(cluster.state.forager_named("f").is_some());
     let graph = cluster.id("g", "a").graph;
-    cluster.apply_one(Command::CancelGraph { graph }).expect("it runs");
+    cluster.apply_one(Command::Cancel { graph, cleanup: None }).expect("it runs");
     assert_eq!(cluster.state.graph(graph).map(antfarm_scheduler::GraphRecord::state), Some(GraphState::Cancelled));
     cluster.advance_time(WEEK);
     assert!(cluster.state.forager_named("f").is_none());

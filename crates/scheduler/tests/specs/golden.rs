@@ -111,7 +111,7 @@ pub(crate) fn cluster() -> Cluster {
     let lost = cluster.forager("g", 1, &[]);
     cluster.apply_one(Command::Lose { forager: lost, incarnation: cluster.incarnation(lost) }).expect("it counts");
     cluster.submit("{id: old, nodes: {a: {tool: t}}}").expect("accepted");
-    cluster.apply_one(Command::CancelGraph { graph: GraphNo(1) }).expect("it runs");
+    cluster.apply_one(Command::Cancel { graph: GraphNo(1), cleanup: None }).expect("it runs");
     cluster.apply_one(Command::RemoveGraph { graph: GraphNo(1), dedupe_window: Span(60_000) }).expect("it has ended");
     cluster
         .apply_one(Command::Upload { upload: 3, part: 0, bytes: Arc::from(*b"xyz"), parts: 1 })

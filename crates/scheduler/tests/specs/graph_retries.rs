@@ -216,7 +216,7 @@ fn finish(pipeline: &mut Pipeline, choices: &mut impl Iterator<Item = u8>) {
         match choice % 23 {
             _ if is_cancelled => drop(cluster.end(FORAGER, attempt, cancelled())),
             0 | 5 | 10 | 15 => drop(cluster.fail(FORAGER, attempt)),
-            22 => drop(cluster.apply_one(Command::CancelGraph { graph: GRAPH })),
+            22 => drop(cluster.apply_one(Command::Cancel { graph: GRAPH, cleanup: None })),
             other => drop(cluster.succeed(FORAGER, attempt, ["[]", "[1,2]", "[3]"][other % 3])),
         }
     }

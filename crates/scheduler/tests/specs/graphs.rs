@@ -73,8 +73,8 @@ fn a_cancelled_graph_starts_no_attempts_and_holds_its_slots_until_its_attempts_e
     cluster.submit("{id: g, nodes: {n: {tool: work, array: {count: 5}}}}").expect("accepted");
     cluster.submit("{id: h, nodes: {n: {tool: work}}}").expect("accepted");
     cluster.work();
-    assert_eq!(cluster.apply_one(Command::CancelGraph { graph: GraphNo(1) }), Ok(Reply::Done));
-    assert_eq!(cluster.apply_one(Command::CancelGraph { graph: GraphNo(1) }), Ok(Reply::Done));
+    assert_eq!(cluster.apply_one(Command::Cancel { graph: GraphNo(1), cleanup: None }), Ok(Reply::Done));
+    assert_eq!(cluster.apply_one(Command::Cancel { graph: GraphNo(1), cleanup: None }), Ok(Reply::Done));
     assert_eq!(cluster.work(), Vec::<String>::new(), "the slots are not free yet");
     let forager = cluster.state.forager_named("f").expect("registered").no;
     let open = cluster.open(forager);
@@ -89,7 +89,7 @@ fn a_cancelled_irrevocable_instance_needs_a_decision_unless_it_never_started() {
     let mut cluster = cluster();
     cluster.submit("{id: g, nodes: {a: {tool: pay}, b: {tool: pay}}}").expect("accepted");
     cluster.work();
-    cluster.apply_one(Command::CancelGraph { graph: GraphNo(1) }).expect("it runs");
+    cluster.apply_one(Command::Cancel { graph: GraphNo(1), cleanup: None }).expect("it runs");
     let forager = cluster.state.forager_named("f").expect("registered").no;
     let open = cluster.open(forager);
     cluster.end(forager, open[0], cancelled()).expect("open");
@@ -124,7 +124,7 @@ fn a_paused_graph_assigns_nothing_until_it_is_resumed() {
           m[0] waiting
     "#]]
     .assert_eq(&graphs(&cluster));
-    cluster.apply_one(Command::ResumeGraph { graph: GraphNo(1) }).expect("it is paused");
+    cluster.apply_one(Command::Resume { graph: GraphNo(1), deadlines: None }).expect("it is paused");
     assert_eq!(cluster.work(), ["g/n[2..3] to f"]);
     cluster.run_all("1");
     assert_eq!(cluster.apply_one(Command::PauseGraph { graph: GraphNo(1) }), Err(Refusal::GraphEnded));

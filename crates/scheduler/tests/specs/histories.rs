@@ -243,7 +243,8 @@ impl History {
 
     fn resume_and_decide(&mut self) {
         let graphs: Vec<GraphNo> = self.cluster.state.graphs_from(GraphNo(0)).map(|graph| graph.no).collect();
-        let mut commands: Vec<_> = graphs.iter().map(|graph| Command::ResumeGraph { graph: *graph }).collect();
+        let mut commands: Vec<_> =
+            graphs.iter().map(|graph| Command::Resume { graph: *graph, deadlines: None }).collect();
         for graph in graphs {
             for node in 0..4 {
                 for index in 0..4 {
@@ -328,9 +329,9 @@ impl History {
     fn graph(&mut self, which: u8, how: u8) {
         let graph = GraphNo(1 + u64::from(which % 12));
         self.apply(vec![match how % 5 {
-            0 => Command::CancelGraph { graph },
+            0 => Command::Cancel { graph, cleanup: None },
             1 | 2 => Command::PauseGraph { graph },
-            3 => Command::ResumeGraph { graph },
+            3 => Command::Resume { graph, deadlines: None },
             _ => Command::RemoveGraph { graph, dedupe_window: Span(5_000) },
         }]);
     }

@@ -16,7 +16,7 @@ fn reload(cluster: &mut Cluster) {
 fn submit_and_remove(cluster: &mut Cluster) {
     let graph = GraphNo(1);
     cluster.submit(GRAPH).expect("it is valid");
-    cluster.apply_one(Command::CancelGraph { graph }).expect("it runs");
+    cluster.apply_one(Command::Cancel { graph, cleanup: None }).expect("it runs");
     cluster.apply_one(Command::RemoveGraph { graph, dedupe_window: Span(5_000) }).expect("it has ended");
 }
 

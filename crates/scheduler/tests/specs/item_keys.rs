@@ -64,7 +64,7 @@ fn an_item_keeps_its_idempotency_key_after_a_retry_reorders_the_list_and_after_a
         g@1/send/4dd3c605a9113182be2cb04bb10bc67f-1"]]
     .assert_eq(&first.join("\n"));
 
-    cluster.apply_one(Command::CancelGraph { graph: GraphNo(1) }).expect("it runs");
+    cluster.apply_one(Command::Cancel { graph: GraphNo(1), cleanup: None }).expect("it runs");
     let retry = Retry { graph: GraphNo(1), run: 1, from: Some(NodeNo(0)), repeat_irrevocable: false };
     cluster.apply_one(Command::RetryGraph(retry)).expect("it has finished");
     list(&mut cluster, r#"["k", "m", "m", "m", {"b": [true], "a": 1}]"#);
@@ -76,7 +76,7 @@ fn an_item_keeps_its_idempotency_key_after_a_retry_reorders_the_list_and_after_a
     assert_eq!(all_keys(&cluster, &mut ItemKeys::default()), second);
     keys.release_finished(&cluster.state);
     assert!(!keys.is_empty());
-    cluster.apply_one(Command::CancelGraph { graph: GraphNo(1) }).expect("it runs");
+    cluster.apply_one(Command::Cancel { graph: GraphNo(1), cleanup: None }).expect("it runs");
     keys.release_finished(&cluster.state);
     assert!(keys.is_empty());
 }

@@ -96,7 +96,7 @@ fn max_parallel_applies_across_tools_and_cost_classes_and_after_a_pause() {
     assert_eq!(cluster.end_and_assign(F, cluster.open(F)[0]), ["g/b to f"]);
     cluster.apply_one(Command::PauseGraph { graph }).expect("it runs");
     assert_eq!(cluster.end_and_assign(F, cluster.open(F)[0]), NOTHING);
-    cluster.apply_one(Command::ResumeGraph { graph }).expect("it is paused");
+    cluster.apply_one(Command::Resume { graph, deadlines: None }).expect("it is paused");
     assert_eq!(cluster.work(), ["g/c to f"]);
 }
 

@@ -99,7 +99,7 @@ fn a_lost_irrevocable_attempt_counts_against_limits_until_its_outcome_is_reporte
 #[test]
 fn a_lost_attempt_counts_against_limits_after_its_graph_is_cancelled_and_its_forager_removed() {
     let (mut cluster, attempt) = lost("pay", FeatureLevel::V3);
-    cluster.apply_one(Command::CancelGraph { graph: FIRST }).expect("it runs");
+    cluster.apply_one(Command::Cancel { graph: FIRST, cleanup: None }).expect("it runs");
     assert_eq!(
         cluster.apply_one(Command::RemoveGraph { graph: FIRST, dedupe_window: Span(0) }),
         Err(Refusal::GraphActive)
@@ -143,7 +143,7 @@ fn a_lost_irrevocable_attempt_counts_against_max_parallel() {
 #[test]
 fn a_cancelled_graphs_lost_guarded_attempt_counts_against_limits_until_the_disconnect_grace_ends() {
     let (mut cluster, _) = lost("call", FeatureLevel::V3);
-    cluster.apply_one(Command::CancelGraph { graph: FIRST }).expect("it runs");
+    cluster.apply_one(Command::Cancel { graph: FIRST, cleanup: None }).expect("it runs");
     assert_eq!(cluster.work(), NOTHING);
     cluster.advance_time(GRACE_OVER);
     cluster.heartbeat(ForagerNo(1));
@@ -181,7 +181,7 @@ fn a_cancelled_scheduled_run_blocks_the_next_run_until_its_programs_have_ended()
     ] {
         let mut cluster = scheduled("work", overlap, level);
         cluster.work();
-        cluster.apply_one(Command::CancelGraph { graph: FIRST }).expect("it runs");
+        cluster.apply_one(Command::Cancel { graph: FIRST, cleanup: None }).expect("it runs");
         cluster.fire_after(10);
         assert_eq!(cluster.outcomes(), waiting);
         cluster.end(F, cluster.open(F)[0], cancelled()).expect("it is open");
@@ -197,7 +197,7 @@ fn a_scheduled_run_waits_for_a_cancelled_backfill_instead_of_being_skipped() {
     cluster.apply_one(cluster.backfill([990])).expect("the time has passed");
     cluster.fire_after(0);
     cluster.work();
-    cluster.apply_one(Command::CancelGraph { graph: GraphNo(2) }).expect("it runs");
+    cluster.apply_one(Command::Cancel { graph: GraphNo(2), cleanup: None }).expect("it runs");
     cluster.fire_after(10);
     assert_eq!(cluster.outcomes(), "10 succeeded, -10 backfill cancelled, 20 queued");
 }
@@ -209,7 +209,7 @@ fn a_blocked_schedule_reports_which_program_may_still_be_running() {
         let mut cluster = scheduled(tool, Overlap::Queue, FeatureLevel::V3);
         named.extend(cluster.blockers());
         let attempt = cluster.lose_first();
-        cluster.apply_one(Command::CancelGraph { graph: FIRST }).expect("it runs");
+        cluster.apply_one(Command::Cancel { graph: FIRST, cleanup: None }).expect("it runs");
         cluster.fire_after(10);
         assert!(cluster.outcomes().ends_with(", 20 queued"), "{}", cluster.outcomes());
         named.extend(cluster.blockers());
@@ -234,7 +234,7 @@ fn a_blocked_schedule_reports_which_program_may_still_be_running() {
 /// A cluster with a schedule whose first run was cancelled and whose second run is unfinished.
 fn second_run(overlap: Overlap, level: FeatureLevel) -> Cluster {
     let mut cluster = scheduled("work", overlap, level);
-    cluster.apply_one(Command::CancelGraph { graph: FIRST }).expect("it runs");
+    cluster.apply_one(Command::Cancel { graph: FIRST, cleanup: None }).expect("it runs");
     cluster.fire_after(10);
     cluster.heartbeat_all();
     cluster
@@ -251,7 +251,7 @@ fn a_graph_retry_is_refused_while_another_run_of_its_schedule_may_still_be_runni
         let refusal = retry(&mut cluster).expect_err("the second run is unfinished").to_string();
         assert!(refusal.contains("overlap, and s-19700101T001700Z has not finished"), "{refusal}");
         cluster.work();
-        cluster.apply_one(Command::CancelGraph { graph: GraphNo(2) }).expect("it runs");
+        cluster.apply_one(Command::Cancel { graph: GraphNo(2), cleanup: None }).expect("it runs");
         let refusal = retry(&mut cluster).expect_err("its program has not ended").to_string();
         assert!(refusal.contains("s-19700101T001700Z/a is still stopping on forager f"), "{refusal}");
         cluster.end(F, cluster.open(F)[0], cancelled()).expect("it is open");
@@ -301,7 +301,7 @@ fn after_a_restore_undecided_irrevocable_instances_count_against_limits() {
         .expect("it is valid");
     restore(&mut cluster);
     cluster.array("h", "pay", 1, "");
-    cluster.apply_one(Command::ResumeGraph { graph: FIRST }).expect("it is paused");
+    cluster.apply_one(Command::Resume { graph: FIRST, deadlines: None }).expect("it is paused");
     assert_eq!(cluster.work_after(Span::from_secs(11)), ["g/list to spare"]);
     cluster.succeed(ForagerNo(1), cluster.open(ForagerNo(1))[0], "[1, 2]").expect("it is open");
     for index in [1, 0] {
@@ -325,7 +325,7 @@ fn after_a_restore_graphs_with_max_parallel_or_overlap_limits_wait_for_old_lease
     cluster.apply_one(put(Schedule { graph, ..every(3_600, Overlap::Skip, CatchUp::Latest) })).expect("it is valid");
     restore(&mut cluster);
     cluster.forager("p", 4, &["pure"]);
-    cluster.apply_one(Command::ResumeGraph { graph: FIRST }).expect("it is paused");
+    cluster.apply_one(Command::Resume { graph: FIRST, deadlines: None }).expect("it is paused");
     cluster.apply_one(Command::Schedule(ScheduleCommand::Trigger { id: name("s"), request: 1 })).expect("it exists");
     cluster.fire_after(0);
     cluster.submit(&format!("{{id: free, {nodes}}}")).expect("it is valid");

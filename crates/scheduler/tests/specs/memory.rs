@@ -101,7 +101,7 @@ fn graphs_past_retention_are_removed_in_full_batches_between_ticks_even_if_one_h
     cluster.policy.retention = Span(100);
     cluster.forager("f", 1, &["work"]);
     assert_eq!(cluster.work(), ["graph-0/a to f"]);
-    cluster.apply((1..=MANY).map(|no| Command::CancelGraph { graph: GraphNo(no.into()) }).collect());
+    cluster.apply((1..=MANY).map(|no| Command::Cancel { graph: GraphNo(no.into()), cleanup: None }).collect());
     cluster.advance_time(cluster.policy.retention);
     let between_ticks = Budget { sweep: false, ..Budget::default() };
     let mut removals = Vec::new();

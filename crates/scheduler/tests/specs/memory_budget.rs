@@ -143,7 +143,7 @@ fn below_feature_level_4_the_whole_backlog_stops_at_the_ceiling_until_the_graph_
     assert!(room(cluster).used < LIMIT + LIMIT * 5 / 16);
     let refused = cluster.apply_one(failure(cluster, 1).expect("it can never fit"));
     assert_eq!(refused, Err(Refusal::UpgradeRequired { needed: FeatureLevel::V4, current: FeatureLevel::V3 }));
-    lead(cluster, vec![Command::CancelGraph { graph: GRAPH }]);
+    lead(cluster, vec![Command::Cancel { graph: GRAPH, cleanup: None }]);
     assert_eq!(room(cluster).backlog_commands(&cluster.state), [Command::SetWorkBudget { units: 4_096 }]);
 }
 
@@ -288,7 +288,7 @@ fn a_sub_graph_that_cannot_fit_can_be_cancelled_at_any_step_of_its_failure() {
         for _ in 0..steps {
             p.step();
         }
-        p.cluster.apply_one(Command::CancelGraph { graph: GRAPH }).expect("it has not finished");
+        p.cluster.apply_one(Command::Cancel { graph: GRAPH, cleanup: None }).expect("it has not finished");
         p.settle();
         for name in p.running() {
             p.confirm_cancel(&name);

@@ -50,7 +50,7 @@ fn a_node_that_becomes_due_during_a_pause_starts_on_resume() {
     let graph = cluster.id("g", "b").graph;
     cluster.apply_one(Command::PauseGraph { graph }).expect("it runs");
     assert_eq!(cluster.advance_and_work(Span(1_000)), Vec::<String>::new());
-    cluster.apply_one(Command::ResumeGraph { graph }).expect("it is paused");
+    cluster.apply_one(Command::Resume { graph, deadlines: None }).expect("it is paused");
     assert_eq!(cluster.work(), ["g/b to f"]);
 }
 

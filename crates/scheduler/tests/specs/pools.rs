@@ -100,8 +100,8 @@ fn perform(cluster: &mut Cluster, kind: u8, choose: &mut Choices) {
         6..=11 => change_forager(cluster, choose),
         12 => cluster.limit(choose.of(&TOOLS), choose.of(&[ToolLimits::default(), concurrency(2), per_second(3, 1)])),
         13 => drop(cluster.apply_one(Command::PauseGraph { graph })),
-        14 => drop(cluster.apply_one(Command::ResumeGraph { graph })),
-        15 => drop(cluster.apply_one(Command::CancelGraph { graph })),
+        14 => drop(cluster.apply_one(Command::Resume { graph, deadlines: None })),
+        15 => drop(cluster.apply_one(Command::Cancel { graph, cleanup: None })),
         16 => cluster.set_policies(choose.of(&ORDERS), choose.of(&[Placement::Spread, Placement::LeastLoaded])),
         17 => cluster.fail_over(),
         18 => cluster.now.elapsed = cluster.now.elapsed.plus(Span(700)),
@@ -242,7 +242,7 @@ fn a_decision_does_not_merge_the_restored_graphs_that_wait_for_old_leases() {
                 cluster
                     .state
                     .graphs_before(GraphNo(u64::MAX))
-                    .map(|graph| Command::ResumeGraph { graph: graph.no })
+                    .map(|graph| Command::Resume { graph: graph.no, deadlines: None })
                     .collect(),
             );
             finish(&mut cluster, 0, 0);

@@ -104,7 +104,7 @@ fn work_is_not_recalled_once_started_or_while_other_work_is_ready() {
     let done = cluster.open(two)[0];
     cluster.end(two, done, AttemptOutcome::Succeeded { result: "1".into() }).expect("open");
     assert_eq!(recalls(&cluster.state, &cluster.liveness), [], "more is ready");
-    cluster.apply_one(Command::CancelGraph { graph: done.instance.graph }).expect("it runs");
+    cluster.apply_one(Command::Cancel { graph: done.instance.graph, cleanup: None }).expect("it runs");
     assert_eq!(recalls(&cluster.state, &cluster.liveness), [], "it is being cancelled");
     submit(&mut cluster, "h", "count", 1);
     cluster.work();

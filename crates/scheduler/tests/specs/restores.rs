@@ -75,7 +75,7 @@ fn activated(old: &Cluster, state: &State, now: u64) -> Cluster {
 }
 
 fn resume(cluster: &mut Cluster) {
-    cluster.apply_one(Command::ResumeGraph { graph: GraphNo(1) }).expect("it is paused");
+    cluster.apply_one(Command::Resume { graph: GraphNo(1), deadlines: None }).expect("it is paused");
 }
 
 fn state_of(cluster: &Cluster, node: &str) -> InstanceState {

@@ -65,7 +65,7 @@ fn a_schedules_queue_and_history_are_bounded() {
 fn a_retried_graph_blocks_the_next_run_and_its_outcome_stays_in_the_history_after_removal() {
     let mut cluster = cluster(Overlap::Skip);
     cluster.fire_after(10);
-    cluster.apply_one(Command::CancelGraph { graph: FIRST }).expect("it runs");
+    cluster.apply_one(Command::Cancel { graph: FIRST, cleanup: None }).expect("it runs");
     assert_eq!(cluster.outcomes(), "10 cancelled");
     cluster
         .apply_one(Command::RetryGraph(Retry { graph: FIRST, run: 1, from: None, repeat_irrevocable: false }))

@@ -6,7 +6,7 @@ use std::sync::mpsc;
 use antfarm_model::{GraphNo, LogIndex, Span};
 use antfarm_replication::bad_entry::BadEntry;
 use antfarm_replication::offline::{OfflineError, Store, Stored};
-use antfarm_scheduler::{AccessCommand, Command, GraphSource, LeaseCommand, State, decode_graph};
+use antfarm_scheduler::{AccessCommand, Command, GraphSource, State, decode_graph};
 use serde::Serialize;
 
 use crate::exit::Stop;
@@ -68,7 +68,7 @@ impl Dropped {
                 if let Command::Configure(settings) = command {
                     dropped.longest_lease = dropped.longest_lease.max(settings.policy.lease_ttl);
                 }
-                for change in describe(command, kept) {
+                for change in describe(&command.upgraded(), kept) {
                     *dropped.changes.entry(change).or_default() += 1;
                 }
             }
@@ -106,27 +106,23 @@ fn describe(command: &Command, kept: &State) -> Vec<String> {
         Command::SubmitBatch(graphs) => return graphs.iter().map(|bytes| submit(bytes)).collect(),
         Command::Submit(GraphSource::Inline(bytes)) => submit(bytes),
         Command::Submit(GraphSource::Uploaded { .. }) => "submit a large graph".to_owned(),
-        Command::CancelGraph { graph } => on_graph("cancel", graph),
+        Command::Cancel { graph, .. } => on_graph("cancel", graph),
         Command::PauseGraph { graph } => on_graph("pause", graph),
         Command::Assign { instances, .. } => on_graph("assign work of", &instances.graph),
         Command::Access(AccessCommand::CreateToken { name, .. }) => format!("create token {name}"),
         Command::Access(AccessCommand::RevokeToken(name)) => format!("revoke token {name}"),
         Command::Access(AccessCommand::RevokeBootstrapToken(_)) => "revoke the bootstrap token".to_owned(),
         Command::Access(AccessCommand::RevokeForager(name)) => format!("revoke forager {name}"),
-        Command::ResumeGraph { graph } => on_graph("resume", graph),
+        Command::Resume { graph, .. } => on_graph("resume", graph),
         Command::RemoveGraph { graph, .. } => on_graph("delete", graph),
         other => topic(other).to_owned(),
     }]
 }
 
 #[expect(clippy::wildcard_enum_match_arm, reason = "the cluster repeats the other commands by itself")]
-#[expect(deprecated, reason = "the log has each command in its oldest form")]
 fn topic(command: &Command) -> &'static str {
     match command {
-        Command::DefineTool(_)
-        | Command::PutTool(_)
-        | Command::PutLimitedTool(_)
-        | Command::Lease(LeaseCommand::PutToolWithGrace { .. }) => "define a tool",
+        Command::DefineTool(_) => "define a tool",
         Command::DeleteTool { .. } => "delete a tool",
         Command::Decide(_) => "decide the outcome of an attempt",
         Command::RetryGraph(_) => "retry a graph",
@@ -140,7 +136,7 @@ fn topic(command: &Command) -> &'static str {
         Command::Access(_) => "change access rights",
         Command::Schedule(_) => "change or run a schedule",
         Command::Flow(_) => "settle an approval, a condition or a sub-graph",
-        Command::Files(_) => "record bundles, outputs or backups",
+        Command::Files(_) | Command::Backup(_) | Command::Archive(_) => "record bundles, outputs or backups",
         Command::Restore(_) => "review an earlier restore",
         _ => "other bookkeeping",
     }

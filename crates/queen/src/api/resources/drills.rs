@@ -67,12 +67,7 @@ pub(crate) async fn end(api: Api, Path(id): Path<String>, _: NoQuery, body: Byte
     let (id, DrillReportRequest { state, results }) = (drill_id(&id)?, json(&body)?);
     let outcome = results::outcome(state)?;
     let results = results::checked(results, outcome)?;
-    let command = if results.is_empty() {
-        DrillCommand::End { id, outcome }
-    } else {
-        DrillCommand::Report { id, outcome, results }
-    };
-    api.change_drill(id, command).await
+    api.change_drill(id, DrillCommand::Finish { id, outcome, results }).await
 }
 
 pub(crate) fn drill_id(text: &str) -> Result<DrillId, Problem> {

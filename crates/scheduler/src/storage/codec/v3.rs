@@ -1,5 +1,6 @@
 //! Format version 3: the commands and snapshot records that feature level 3 adds. It is released and never changes.
 
+mod command_group;
 mod drill;
 pub(super) mod files;
 pub(super) mod flow;
@@ -16,9 +17,12 @@ use super::v1::entry::AttemptsV1;
 use super::v2::CommandV2;
 use super::v2::drill::DrillOutcomeV2;
 use super::v2::schedule::{ScheduleRecordV2, ScheduleV2};
-use crate::command::{AttemptOutcome, Command, DrillCommand, Entry, ScheduleCommand};
+use crate::command::{AttemptOutcome, BackupCommand, Command, DrillCommand, Entry, RestoreCommand, ScheduleCommand};
 use crate::state::ScheduleRecord;
 use crate::storage::snapshot::{Record, SchedulesRecord, WorkflowRecord};
+use files::FilesCommandV3;
+use flow::FlowCommandV3;
+use restore::RestoreCommandV3;
 
 /// A pattern that matches the commands added after version 2. List a new command here.
 macro_rules! commands_after_v2 {
@@ -30,6 +34,10 @@ macro_rules! commands_after_v2 {
             | Command::Flow(_)
             | Command::Resources(_)
             | Command::SubmitBatch(_)
+            | Command::Cancel { .. }
+            | Command::Resume { .. }
+            | Command::Backup(_)
+            | Command::Archive(_)
     };
 }
 pub(super) use commands_after_v2;
@@ -40,13 +48,13 @@ stored_enum! {
     CommandV3 {
         V2(CommandV2),
         Request(Box<request::RequestCommandV3>),
-        Restore(restore::RestoreCommandV3),
+        Restore(RestoreCommandV3),
         EndMasked {
             forager: u32,
             attempts: AttemptsV1,
             result: Arc<str>,
         },
-        Files(Box<files::FilesCommandV3>),
+        Files(Box<FilesCommandV3>),
         EndWithOutputs {
             forager: u32,
             attempts: AttemptsV1,
@@ -63,7 +71,7 @@ stored_enum! {
             outcome: DrillOutcomeV2,
             results: Vec<drill::DrillResultV3>,
         },
-        Flow(Box<flow::FlowCommandV3>),
+        Flow(Box<FlowCommandV3>),
         DefineTool(Box<resources::ToolV3>),
         Resources(Box<resources::ResourceCommandV3>),
         SubmitBatch(Vec<Bytes>),
@@ -74,12 +82,20 @@ impl Frozen<Command> for CommandV3 {
     fn fits(command: &Command) -> bool {
         match command {
             Command::Request(command) => request::RequestCommandV3::fits(command),
-            Command::Restore(command) => restore::RestoreCommandV3::fits(command),
-            Command::Files(command) => files::FilesCommandV3::fits(command),
-            Command::Flow(command) => flow::FlowCommandV3::fits(command),
+            Command::Restore(RestoreCommand::PreviousLease { ttl: _ })
+            | Command::Backup(
+                BackupCommand::Begin { taken_at: _ }
+                | BackupCommand::Keep { index: _ }
+                | BackupCommand::Forget { before: _ },
+            )
+            | Command::SubmitBatch(_) => true,
+            Command::Cancel { graph: _, cleanup } => cleanup.is_some(),
+            Command::Resume { graph: _, deadlines } => deadlines.as_ref().is_some_and(restore::PassedDeadlinesV3::fits),
+            Command::Archive(command) => files::ArchiveCommandV3::fits(command),
+            Command::Files(command) => FilesCommandV3::fits(command),
+            Command::Flow(command) => FlowCommandV3::fits(command),
             Command::DefineTool(tool) => resources::ToolV3::fits(tool),
             Command::Resources(command) => resources::ResourceCommandV3::fits(command),
-            Command::SubmitBatch(_) => true,
             Command::End { forager: _, attempts, outcome: AttemptOutcome::SucceededMasked { result: _ } } => {
                 AttemptsV1::fits(attempts)
             }
@@ -89,7 +105,7 @@ impl Frozen<Command> for CommandV3 {
                 outcome: AttemptOutcome::SucceededWithOutputs { result: _, masked: _, outputs },
             } => AttemptsV1::fits(attempts) && files::OutputsV3::fits(outputs),
             Command::Schedule(ScheduleCommand::Define { definition, bundle: _ }) => ScheduleV2::fits(definition),
-            Command::Drill(DrillCommand::Report { id: _, outcome, results }) => {
+            Command::Drill(DrillCommand::Finish { id: _, outcome, results }) => {
                 DrillOutcomeV2::fits(outcome) && results.iter().all(drill::DrillResultV3::fits)
             }
             #[expect(deprecated, reason = "released commands stay valid")]
@@ -132,12 +148,22 @@ impl Frozen<Command> for CommandV3 {
     #[expect(clippy::wildcard_enum_match_arm, reason = "`fits` lists every command")]
     fn freeze(command: &Command) -> Self {
         match command {
-            Command::Restore(command) => Self::Restore(Frozen::freeze(command)),
+            Command::Restore(RestoreCommand::PreviousLease { ttl }) => {
+                Self::Restore(RestoreCommandV3::PreviousLease { ttl: ttl.0 })
+            }
+            Command::Resume { graph, deadlines: Some(deadlines) } => {
+                Self::Restore(RestoreCommandV3::Resume { graph: graph.0, deadlines: Frozen::freeze(deadlines) })
+            }
+            &Command::Cancel { graph, cleanup: Some(cleanup) } => {
+                Self::Flow(Box::new(FlowCommandV3::Cancel { graph: graph.0, cleanup }))
+            }
+            Command::Backup(command) => Self::Files(Box::new(FilesCommandV3::of_backup(*command))),
+            Command::Archive(command) => Self::Files(Box::new(FilesCommandV3::Archive(Frozen::freeze(&**command)))),
             Command::Request(command) => Self::Request(Frozen::freeze(command)),
             Command::End { forager, attempts, outcome: AttemptOutcome::SucceededMasked { result } } => {
                 Self::EndMasked { forager: forager.0, attempts: Frozen::freeze(attempts), result: Arc::clone(result) }
             }
-            Command::Files(command) => Self::Files(Frozen::freeze(command)),
+            Command::Files(command) => Self::Files(Box::new(FilesCommandV3::freeze(command))),
             Command::End {
                 forager,
                 attempts,
@@ -155,10 +181,10 @@ impl Frozen<Command> for CommandV3 {
             Command::Schedule(ScheduleCommand::Define { definition, bundle }) => {
                 Self::DefineSchedule { definition: Frozen::freeze(definition), bundle: Frozen::freeze(bundle) }
             }
-            Command::Drill(DrillCommand::Report { id, outcome, results }) => {
+            Command::Drill(DrillCommand::Finish { id, outcome, results }) => {
                 Self::ReportDrill { id: id.0, outcome: Frozen::freeze(outcome), results: Frozen::freeze(results) }
             }
-            Command::Flow(command) => Self::Flow(Frozen::freeze(command)),
+            Command::Flow(command) => Self::Flow(Box::new(FlowCommandV3::freeze(command))),
             Command::DefineTool(tool) => Self::DefineTool(Frozen::freeze(tool)),
             Command::Resources(command) => Self::Resources(Frozen::freeze(command)),
             Command::SubmitBatch(graphs) => Self::SubmitBatch(Frozen::freeze(graphs)),
@@ -172,18 +198,23 @@ impl Frozen<Command> for CommandV3 {
             Self::SubmitBatch(graphs) => Command::SubmitBatch(graphs.thaw()),
             Self::DefineTool(tool) => Command::DefineTool(tool.thaw()),
             Self::Resources(command) => Command::Resources(command.thaw()),
-            Self::Flow(command) => Command::Flow(command.thaw()),
+            Self::Flow(command) => command.thaw(),
             Self::ReportDrill { id, outcome, results } => {
-                Command::Drill(DrillCommand::Report { id: id.thaw(), outcome: outcome.thaw(), results: results.thaw() })
+                Command::Drill(DrillCommand::Finish { id: id.thaw(), outcome: outcome.thaw(), results: results.thaw() })
             }
-            Self::Restore(command) => Command::Restore(command.thaw()),
+            Self::Restore(RestoreCommandV3::Resume { graph, deadlines }) => {
+                Command::Resume { graph: graph.thaw(), deadlines: Some(deadlines.thaw()) }
+            }
+            Self::Restore(RestoreCommandV3::PreviousLease { ttl }) => {
+                Command::Restore(RestoreCommand::PreviousLease { ttl: ttl.thaw() })
+            }
             Self::Request(command) => Command::Request(command.thaw()),
             Self::EndMasked { forager, attempts, result } => Command::End {
                 forager: forager.thaw(),
                 attempts: attempts.thaw(),
                 outcome: AttemptOutcome::SucceededMasked { result },
             },
-            Self::Files(command) => Command::Files(command.thaw()),
+            Self::Files(command) => command.thaw(),
             Self::EndWithOutputs { forager, attempts, result, masked, outputs } => Command::End {
                 forager: forager.thaw(),
                 attempts: attempts.thaw(),

@@ -45,7 +45,6 @@ frozen! {
         Outgrown { instance: InstanceIdV1, run: u32, needed: u64, limit: u64 },
     }
     except FlowCommand::Verdict { .. } | FlowCommand::StartChild { .. } | FlowCommand::Answer { .. }
-        | FlowCommand::Cancel { .. }
 }
 
 // The records that no older version can express.

@@ -53,7 +53,7 @@ fn the_memory_estimate_grows_and_shrinks_with_the_state() {
     }
     let touched = bytes(&state);
     assert!((160_000..200_000).contains(&(touched - empty)), "10,000 instances of 16 bytes: {}", touched - empty);
-    apply(&mut state, Command::CancelGraph { graph });
+    apply(&mut state, Command::Cancel { graph, cleanup: None });
     apply(&mut state, Command::RemoveGraph { graph, dedupe_window: antfarm_model::Span(1) });
     assert!(bytes(&state) < empty + 1_000, "{} bytes are left", bytes(&state) - empty);
 }
@@ -62,14 +62,14 @@ fn the_memory_estimate_grows_and_shrinks_with_the_state() {
 fn the_caller_can_take_a_removed_graph_only_once_and_only_before_the_next_entry() {
     let mut state = large();
     let graph = GraphNo(1);
-    apply(&mut state, Command::CancelGraph { graph });
+    apply(&mut state, Command::Cancel { graph, cleanup: None });
     apply(&mut state, Command::RemoveGraph { graph, dedupe_window: antfarm_model::Span(1) });
     assert!(state.graph(graph).is_none());
     assert_eq!(state.take_removed().iter().map(|removed| removed.no).collect::<Vec<_>>(), [graph]);
     assert!(state.take_removed().is_empty(), "it is given away once");
 
     let mut state = large();
-    apply(&mut state, Command::CancelGraph { graph });
+    apply(&mut state, Command::Cancel { graph, cleanup: None });
     apply(&mut state, Command::RemoveGraph { graph, dedupe_window: antfarm_model::Span(1) });
     state.skip(Position { index: LogIndex(state.applied().index.0 + 1), term: 1 });
     assert_eq!(state.removed.len(), 1, "an entry that is not ours changes nothing");

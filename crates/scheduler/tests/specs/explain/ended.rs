@@ -93,7 +93,7 @@ fn explain_reports_that_an_instance_was_cancelled_because_its_graph_was_cancelle
     cluster.submit("{id: g, nodes: {a: {tool: work}, b: {tool: work, after: [a]}}}").expect("accepted");
     cluster.work();
     let graph = cluster.id("g", "a").graph;
-    cluster.apply_one(Command::CancelGraph { graph }).expect("it runs");
+    cluster.apply_one(Command::Cancel { graph, cleanup: None }).expect("it runs");
     expect![[r#"
         cancelled: its graph was cancelled
           → `antfarm graph retry g` runs it again and keeps what succeeded

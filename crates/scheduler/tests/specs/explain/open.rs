@@ -51,7 +51,7 @@ fn explain_reports_an_irrevocable_attempt_of_a_cancelled_graph_as_being_cancelle
     cluster.submit("{id: g, nodes: {a: {tool: pay}}}").expect("accepted");
     cluster.work();
     let graph = cluster.id("g", "a").graph;
-    cluster.apply_one(Command::CancelGraph { graph }).expect("it runs");
+    cluster.apply_one(Command::Cancel { graph, cleanup: None }).expect("it runs");
     expect![[r#"
         being_cancelled: it is being cancelled on forager one (fencing token 7), because its graph was cancelled or failed
           → the forager confirms that it has stopped, or is lost

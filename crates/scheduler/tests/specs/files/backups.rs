@@ -1,25 +1,25 @@
 //! Automatic backups pin the files of their open graphs, and the newest is never forgotten.
 
 use antfarm_model::{LogIndex, WallTime};
-use antfarm_scheduler::{Backups, FilesCommand};
+use antfarm_scheduler::{BackupCommand, Backups, Command};
 
 use super::{pipeline, reload, restore, with_store};
 use crate::cluster::Cluster;
 use crate::pipeline::GRAPH;
 
-fn apply(cluster: &mut Cluster, command: FilesCommand) {
-    cluster.apply_one(command.into()).expect("the level allows it");
+fn apply(cluster: &mut Cluster, command: BackupCommand) {
+    cluster.apply_one(Command::Backup(command)).expect("the level allows it");
     reload(cluster);
 }
 
 fn begin(cluster: &mut Cluster) -> LogIndex {
-    apply(cluster, FilesCommand::BeginBackup { taken_at: WallTime(1) });
+    apply(cluster, BackupCommand::Begin { taken_at: WallTime(1) });
     cluster.state.applied().index
 }
 
 fn take(cluster: &mut Cluster) -> LogIndex {
     let index = begin(cluster);
-    apply(cluster, FilesCommand::KeepBackup { index });
+    apply(cluster, BackupCommand::Keep { index });
     index
 }
 
@@ -32,7 +32,7 @@ fn a_graph_is_pinned_from_the_beginning_of_a_backup_until_the_last_one_in_which_
     pipeline.store("a", "1");
     let cluster = &mut pipeline.cluster;
     for (before, is_pinned) in [(open, true), (take(cluster), false)] {
-        apply(cluster, FilesCommand::ForgetBackups { before });
+        apply(cluster, BackupCommand::Forget { before });
         assert_eq!(cluster.state.backups().pins(GRAPH), is_pinned);
     }
 }
@@ -41,8 +41,8 @@ fn a_graph_is_pinned_from_the_beginning_of_a_backup_until_the_last_one_in_which_
 fn an_overtaken_backup_is_never_kept_and_the_newest_kept_one_is_never_obsolete() {
     let cluster = &mut with_store();
     let (good, overtaken, pending) = (take(cluster), begin(cluster), begin(cluster));
-    apply(cluster, FilesCommand::KeepBackup { index: overtaken });
-    apply(cluster, FilesCommand::ForgetBackups { before: LogIndex(u64::MAX) });
+    apply(cluster, BackupCommand::Keep { index: overtaken });
+    apply(cluster, BackupCommand::Forget { before: LogIndex(u64::MAX) });
     let all = [good, overtaken, pending, LogIndex(pending.0 + 100)];
     assert_eq!(all.map(|index| cluster.state.backups().is_obsolete(index)), [false, true, false, false]);
     restore(cluster);

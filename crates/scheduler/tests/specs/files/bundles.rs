@@ -21,7 +21,10 @@ fn has_after(cluster: &mut Cluster, span: Span) -> bool {
 
 fn remove(cluster: &mut Cluster, graph: GraphNo) {
     let remove = Command::RemoveGraph { graph, dedupe_window: Span::from_secs(86_400) };
-    assert_eq!(cluster.apply(vec![Command::CancelGraph { graph }, remove]), [Ok(Reply::Done), Ok(Reply::Done)]);
+    assert_eq!(
+        cluster.apply(vec![Command::Cancel { graph, cleanup: None }, remove]),
+        [Ok(Reply::Done), Ok(Reply::Done)]
+    );
 }
 
 fn put_schedule(bundle: Option<ContentDigest>) -> Command {

@@ -4,7 +4,9 @@ use std::sync::Arc;
 
 use antfarm_fuzzing::Target;
 use antfarm_model::{CatchUp, Elapsed, Epoch, FeatureLevel, GraphNo, LogIndex, Overlap, WallTime};
-use antfarm_scheduler::{CodecError, Command, Entry, FilesCommand, GraphSource, LoadError, Position, Refusal, State};
+use antfarm_scheduler::{
+    BackupCommand, CodecError, Command, Entry, FilesCommand, GraphSource, LoadError, Position, Refusal, State,
+};
 
 use super::{BUNDLE, MARKER, encoded, key, pipeline, put_bundle, reload, stored, submit, without_store};
 use crate::cluster::Cluster;
@@ -30,9 +32,9 @@ fn commands() -> (Cluster, Vec<Command>) {
         FilesCommand::SetStore { marker: MARKER, replaces: Some(MARKER) }.into(),
         FilesCommand::ForagerStore { forager, incarnation, marker: Some(MARKER) }.into(),
         FilesCommand::Uploading { forager, attempt: b }.into(),
-        FilesCommand::BeginBackup { taken_at: WallTime(4) }.into(),
-        FilesCommand::KeepBackup { index: LogIndex(pipeline.cluster.state.applied().index.0 + 1) }.into(),
-        FilesCommand::ForgetBackups { before: LogIndex(1) }.into(),
+        Command::Backup(BackupCommand::Begin { taken_at: WallTime(4) }),
+        Command::Backup(BackupCommand::Keep { index: LogIndex(pipeline.cluster.state.applied().index.0 + 1) }),
+        Command::Backup(BackupCommand::Forget { before: LogIndex(1) }),
         Command::End { forager, attempts: a.into(), outcome: stored(key(a), "1") },
         Command::define_schedule(every(10, Overlap::Skip, CatchUp::All), Some(BUNDLE)),
         submit("{id: h, nodes: {a: {run: ./fit}}}", Some(BUNDLE)),

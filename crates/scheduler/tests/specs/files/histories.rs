@@ -137,9 +137,9 @@ impl History {
                 let (graph, run, from) =
                     (record.no, record.run(), (how > 128).then_some(NodeNo(u32::from(how / 8 % 2))));
                 Some(match how % 8 {
-                    0 => Command::CancelGraph { graph },
+                    0 => Command::Cancel { graph, cleanup: None },
                     1 => Command::RemoveGraph { graph, dedupe_window: Span(1) },
-                    2..=4 => Command::ResumeGraph { graph },
+                    2..=4 => Command::Resume { graph, deadlines: None },
                     _ => Command::RetryGraph(Retry { graph, run, from, repeat_irrevocable: true }),
                 })
             }

@@ -46,7 +46,7 @@ fn the_files_of_a_lost_or_cancelled_attempt_are_never_committed() {
     let mut cancelled = pipeline("nodes: {a: {tool: work, outputs: x}}");
     let attempt = lost.attempt("a");
     lost.cluster.lose(FORAGER);
-    cancelled.cluster.apply_one(Command::CancelGraph { graph: GRAPH }).expect("it runs");
+    cancelled.cluster.apply_one(Command::Cancel { graph: GRAPH, cleanup: None }).expect("it runs");
     for (mut cluster, is_open) in [(lost.cluster, false), (cancelled.cluster, true)] {
         assert_eq!(cluster.state.may_need(&key(attempt)), is_open);
         assert_eq!(cluster.end(FORAGER, attempt, stored(key(attempt), "1")).is_ok(), is_open);

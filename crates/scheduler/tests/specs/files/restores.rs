@@ -20,7 +20,7 @@ fn a_restore_keeps_bundles_and_outputs_and_clears_the_stores_marker() {
 
     let own = activate(&mut pipeline.cluster);
     pipeline.cluster.advance_time(Span::from_secs(3_600));
-    pipeline.cluster.apply_one(Command::ResumeGraph { graph: GRAPH }).expect("it is paused");
+    pipeline.cluster.apply_one(Command::Resume { graph: GRAPH, deadlines: None }).expect("it is paused");
     pipeline.settle();
     let state = &pipeline.cluster.state;
     assert_eq!(state.bundle(&BUNDLE).map(|bundle| bundle.read(0, 9)), Some(b"archive".to_vec()));

@@ -46,7 +46,7 @@ fn an_upload_starts_the_attempt_and_never_times_out_even_across_snapshots_and_re
 
 #[test]
 fn an_upload_that_is_reported_late_withdraws_the_timeout_but_no_other_cancellation() {
-    let cancel: fn(&mut Cluster) = |cluster| drop(cluster.apply_one(Command::CancelGraph { graph: GRAPH }));
+    let cancel: fn(&mut Cluster) = |cluster| drop(cluster.apply_one(Command::Cancel { graph: GRAPH, cleanup: None }));
     let expire: fn(&mut Cluster) = |cluster| cluster.advance_time(Span::from_secs(3_600));
     let cases = [(cancel, Some(CancelReason::GraphStopped)), (expire, Some(CancelReason::Deadline)), (|_| {}, None)];
     for (tool, (meanwhile, expected)) in ["work", "pay"].into_iter().flat_map(|tool| cases.map(|case| (tool, case))) {
@@ -66,7 +66,7 @@ fn an_upload_that_is_reported_late_withdraws_the_timeout_but_no_other_cancellati
 fn cancelling_a_graph_cancels_its_uploads() {
     let (mut cluster, attempt) = assigned("work");
     upload(&mut cluster, FORAGER, attempt).expect("it is open");
-    cluster.apply_one(Command::CancelGraph { graph: GRAPH }).expect("it runs");
+    cluster.apply_one(Command::Cancel { graph: GRAPH, cleanup: None }).expect("it runs");
     upload(&mut cluster, FORAGER, attempt).expect("a repeated report changes nothing");
     assert_eq!(cancel_reason(&cluster, attempt), Some(CancelReason::GraphStopped));
 }

@@ -1,6 +1,6 @@
 //! A cancellation with clean-up runs the nodes with `when: always`, and nothing else.
 
-use antfarm_scheduler::{Command, FlowCommand};
+use antfarm_scheduler::Command;
 
 use super::specify;
 use crate::pipeline::GRAPH;
@@ -10,17 +10,17 @@ const JOB: &str = "on_cancel: cleanup, nodes: {
     tidy: {tool: work, when: always, after: next}, alert: {tool: work, when: failure}}";
 
 fn cancel(cleanup: bool) -> Command {
-    Command::Flow(Box::new(FlowCommand::Cancel { graph: GRAPH, cleanup }))
+    Command::Cancel { graph: GRAPH, cleanup: Some(cleanup) }
 }
 
 #[test]
 fn clean_up_starts_after_the_cancelled_attempts_have_stopped() {
     specify(JOB, |p| {
         p.command(Command::PauseGraph { graph: GRAPH }).expect("it runs");
-        p.command(Command::CancelGraph { graph: GRAPH }).expect("it is paused");
+        p.command(Command::Cancel { graph: GRAPH, cleanup: None }).expect("it is paused");
         assert_eq!(p.running(), ["work"]);
         assert_eq!(p.confirm_cancel("work").running(), ["tidy"]);
-        p.command(Command::CancelGraph { graph: GRAPH }).expect("a repeat changes nothing");
+        p.command(Command::Cancel { graph: GRAPH, cleanup: None }).expect("a repeat changes nothing");
         assert_eq!(p.fail("tidy").states(), "cancelled: work=cancelled next=cancelled tidy=failed alert=cancelled");
         assert!(
             p.retry(None)

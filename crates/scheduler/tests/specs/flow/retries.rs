@@ -132,7 +132,7 @@ fn final_states(graph: &str, budget: u32, choices: Vec<Choice>) -> BTreeSet<Stri
                 continue;
             }
             Some(Choice::Cancel { cleanup }) => {
-                p.cluster.apply(vec![Command::Flow(Box::new(FlowCommand::Cancel { graph: GRAPH, cleanup }))]);
+                p.cluster.apply(vec![Command::Cancel { graph: GRAPH, cleanup: Some(cleanup) }]);
                 continue;
             }
         };

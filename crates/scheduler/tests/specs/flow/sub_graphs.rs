@@ -103,8 +103,8 @@ fn pause_cancel_and_max_parallel_cover_the_children() {
         assert_eq!(p.running(), ["each.0.a"]);
         p.command(Command::PauseGraph { graph: GRAPH }).expect("it runs");
         assert!(p.succeed("each.0.a", "0").running().is_empty());
-        p.command(Command::ResumeGraph { graph: GRAPH }).expect("it is paused");
-        p.command(Command::CancelGraph { graph: GRAPH }).expect("it runs");
+        p.command(Command::Resume { graph: GRAPH, deadlines: None }).expect("it is paused");
+        p.command(Command::Cancel { graph: GRAPH, cleanup: None }).expect("it runs");
         assert!(p.confirm_cancel("each.1.a").states().starts_with("cancelled: each=succeeded,cancelled,cancelled"));
         assert!(p.retry(None).succeed("each.1.a", "0").succeed("each.2.a", "0").states().starts_with("succeeded"));
     });

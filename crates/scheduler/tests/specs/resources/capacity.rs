@@ -103,7 +103,7 @@ fn a_cancelled_attempt_keeps_its_resources_until_its_end_is_reported() {
     cluster.sized("g", 1, "gpus: 1");
     cluster.sized("h", 1, "gpus: 1");
     cluster.placed();
-    cluster.apply_one(Command::CancelGraph { graph: cluster.id("g", "a").graph }).expect("it runs");
+    cluster.apply_one(Command::Cancel { graph: cluster.id("g", "a").graph, cleanup: None }).expect("it runs");
     assert_eq!(cluster.placed(), NOTHING);
     cluster.end(F, cluster.open(F)[0], cancelled()).expect("it is open");
     assert_eq!(cluster.placed(), ["h/a to f0"]);

@@ -62,7 +62,7 @@ fn a_reserved_forager_takes_only_what_the_large_node_does_not_need_from_any_cost
 
 #[test]
 fn a_reservation_ends_when_its_graph_is_paused_or_cancelled() {
-    for stop in [|graph| Command::PauseGraph { graph }, |graph| Command::CancelGraph { graph }] {
+    for stop in [|graph| Command::PauseGraph { graph }, |graph| Command::Cancel { graph, cleanup: None }] {
         let mut cluster = reserved(cluster(&["cpus=4"]));
         cluster.finish(F, "small");
         cluster.apply_one(stop(cluster.id("large", "a").graph)).expect("it runs");

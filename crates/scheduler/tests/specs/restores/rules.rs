@@ -59,7 +59,7 @@ fn graph_state(cluster: &Cluster) -> GraphState {
 }
 
 fn resume_with(cluster: &mut Cluster, deadlines: PassedDeadlines) {
-    cluster.apply_one(Command::Restore(RestoreCommand::Resume { graph: G, deadlines })).expect("it is paused");
+    cluster.apply_one(Command::Resume { graph: G, deadlines: Some(deadlines) }).expect("it is paused");
 }
 
 #[test]
@@ -101,7 +101,7 @@ fn a_for_each_node_awaiting_a_decision_does_not_use_up_max_parallel_before_its_l
     old.submit(&format!("{{id: one, max_parallel: 1, nodes: {{{FOR_EACH}}}}}")).expect("it is valid");
     let mut cluster = restored(&old, NOW, 0);
     let InstanceId { graph, node, .. } = cluster.id("one", "pay");
-    cluster.apply_one(Command::ResumeGraph { graph }).expect("it is paused");
+    cluster.apply_one(Command::Resume { graph, deadlines: None }).expect("it is paused");
     cluster.run_all("[1, 2]");
     assert_eq!(cluster.state.graph(graph).map(|graph| graph.instance_count(node)), Some(2));
 }
@@ -207,7 +207,7 @@ fn resuming_a_restored_graph_requires_choosing_whether_to_waive_or_enforce_passe
         let (_, mut cluster, _) = old_and_restored(UNDO);
         assert_eq!(work_after(&mut cluster, Span(120_000)), 0);
         reload(&mut cluster);
-        let refusal = cluster.apply_one(Command::ResumeGraph { graph: G });
+        let refusal = cluster.apply_one(Command::Resume { graph: G, deadlines: None });
         assert!(
             matches!(&refusal, Err(Refusal::DeadlinePassedInRestore { node, .. }) if node.as_str() == "a"),
             "{refusal:?}"

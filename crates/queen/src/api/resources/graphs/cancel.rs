@@ -3,7 +3,7 @@
 use antfarm_api::requests::CancelQuery;
 use antfarm_api::views::{GraphView, WarningView};
 use antfarm_model::FeatureLevel;
-use antfarm_scheduler::{Command, FlowCommand, GraphState, State};
+use antfarm_scheduler::{Command, GraphState, State};
 use axum::extract::Path;
 
 use super::snapshot::{GraphSnapshot, MAX_LISTED};
@@ -22,11 +22,8 @@ pub(crate) async fn post(
         api.require_level(FeatureLevel::V3, "clean-up").await?;
     }
     // Below level 3, a plain cancellation never cleans up.
-    let command = match cleanup.filter(|_| api.shared.replica.read(State::feature_level) >= FeatureLevel::V3) {
-        Some(cleanup) => Command::Flow(Box::new(FlowCommand::Cancel { graph, cleanup })),
-        None => Command::CancelGraph { graph },
-    };
-    api.propose(command).await?;
+    let choice = cleanup.filter(|_| api.shared.replica.read(State::feature_level) >= FeatureLevel::V3);
+    api.propose(Command::Cancel { graph, cleanup: choice }).await?;
     let snapshot = api.snapshot(&id)?;
     let view = move |snapshot: &GraphSnapshot| GraphView {
         warnings: left_out(snapshot, cleanup).into_iter().collect(),

@@ -3,7 +3,7 @@
 use antfarm_api::Deadlines;
 use antfarm_api::requests::ResumeQuery;
 use antfarm_api::views::GraphView;
-use antfarm_scheduler::{Command, PassedDeadlines, RestoreCommand};
+use antfarm_scheduler::{Command, PassedDeadlines};
 use axum::extract::Path;
 
 use crate::api::Api;
@@ -17,13 +17,12 @@ pub(crate) async fn post(
     Params(query): Params<ResumeQuery>,
 ) -> Result<Indexed<GraphView>, Problem> {
     let graph = api.unless_archived(&id, Api::graph_number).await?;
-    let resume = |deadlines| Command::Restore(RestoreCommand::Resume { graph, deadlines });
-    let command = match query.deadlines {
-        None => Command::ResumeGraph { graph },
-        Some(Deadlines::Waive) => resume(PassedDeadlines::Waive),
-        Some(Deadlines::Expire) => resume(PassedDeadlines::Expire),
+    let deadlines = match query.deadlines {
+        None => None,
+        Some(Deadlines::Waive) => Some(PassedDeadlines::Waive),
+        Some(Deadlines::Expire) => Some(PassedDeadlines::Expire),
         Some(_) => return Err(Problem::bad_request("deadlines must be waive or expire")),
     };
-    api.propose(command).await?;
+    api.propose(Command::Resume { graph, deadlines }).await?;
     api.graph_view(&id).await
 }

@@ -16,7 +16,7 @@ frozen! {
         Renew { id: u64, ttl: u64 },
         End { id: u64, outcome: DrillOutcomeV2 },
     }
-    except DrillCommand::Report { .. }
+    except DrillCommand::Finish { .. }
 }
 
 frozen! { struct DrillV2 for Drill { id: u64, plan: Arc<str>, expires_at: u64, outcome: Option<DrillOutcomeV2> } }

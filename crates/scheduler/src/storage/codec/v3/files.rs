@@ -8,7 +8,8 @@ use antfarm_model::{
 };
 use serde::{Deserialize, Serialize};
 
-use crate::command::{ArchiveCommand, FilesCommand};
+use super::command_group::command_group;
+use crate::command::{ArchiveCommand, BackupCommand, Command, FilesCommand};
 use crate::state::{ArchiveRoot, BackupRecord, Backups, ForagerFiles, TokenChange};
 use crate::storage::codec::buffers::Bytes;
 use crate::storage::codec::frozen::{Frozen, frozen, unwrapped};
@@ -20,18 +21,30 @@ use crate::storage::snapshot::FilesRecord;
 unwrapped!([u8; 32]: ContentDigest);
 unwrapped!([u64; 2]: Namespace);
 
-frozen! {
-    enum FilesCommandV3 for FilesCommand {
+command_group! {
+    enum FilesCommandV3 for Files(FilesCommand) {
         UploadBundle { upload: u64, part: u32, bytes: Bytes },
         PutBundle { digest: [u8; 32], source: GraphSourceV1 },
         KeepBundle { digest: [u8; 32] },
         SetStore { marker: StoreMarkerV3, replaces: Option<StoreMarkerV3> },
         ForagerStore { forager: u32, incarnation: u64, marker: Option<StoreMarkerV3> },
         Uploading { forager: u32, attempt: AttemptIdV1 },
-        BeginBackup { taken_at: u64 },
-        KeepBackup { index: u64 },
-        ForgetBackups { before: u64 },
-        Archive(command: ArchiveCommandV3),
+    }
+    moved {
+        BeginBackup { taken_at: u64 } => Command::Backup(BackupCommand::Begin { taken_at: taken_at.thaw() }),
+        KeepBackup { index: u64 } => Command::Backup(BackupCommand::Keep { index: index.thaw() }),
+        ForgetBackups { before: u64 } => Command::Backup(BackupCommand::Forget { before: before.thaw() }),
+        Archive(command: ArchiveCommandV3) => Command::Archive(Box::new(command.thaw())),
+    }
+}
+
+impl FilesCommandV3 {
+    pub(super) fn of_backup(command: BackupCommand) -> Self {
+        match command {
+            BackupCommand::Begin { taken_at } => Self::BeginBackup { taken_at: taken_at.0 },
+            BackupCommand::Keep { index } => Self::KeepBackup { index: index.0 },
+            BackupCommand::Forget { before } => Self::ForgetBackups { before: before.0 },
+        }
     }
 }
 

@@ -7,7 +7,8 @@ use antfarm_model::{
 };
 use serde::{Deserialize, Serialize};
 
-use crate::command::FlowCommand;
+use super::command_group::command_group;
+use crate::command::{Command, FlowCommand};
 use crate::state::{ApprovalAnswer, ChildProgress, ConditionState, Gate, Origin, Stage};
 use crate::storage::codec::buffers::Bytes;
 use crate::storage::codec::frozen::{Frozen, frozen};
@@ -15,12 +16,14 @@ use crate::storage::codec::v1::graph::ArgsV1;
 use crate::storage::codec::v1::values::{BackoffV1, CostClassV1, EffectClassV1, InstanceIdV1};
 use crate::storage::snapshot::{FlowRecord, StoredChild};
 
-frozen! {
-    enum FlowCommandV3 for FlowCommand {
+command_group! {
+    enum FlowCommandV3 for Flow(FlowCommand) {
         Verdict { graph: u64, run: u32, node: u32, item: Option<u32>, verdict: Result<bool, Arc<str>> },
         StartChild { instance: InstanceIdV1, run: u32, child: Result<Arc<[u8]>, Arc<str>> },
         Answer { instance: InstanceIdV1, run: u32, value: Option<Arc<str>>, by: Arc<str>, why: Arc<str> },
-        Cancel { graph: u64, cleanup: bool },
+    }
+    moved {
+        Cancel { graph: u64, cleanup: bool } => Command::Cancel { graph: graph.thaw(), cleanup: Some(cleanup) },
     }
     except FlowCommand::Defer { .. } | FlowCommand::Outgrown { .. }
 }

@@ -1,8 +1,8 @@
 //! The stored forms of the restore commands and records that feature level 3 adds.
 
-use crate::command::{PassedDeadlines, RestoreCommand};
+use crate::command::PassedDeadlines;
 use crate::state::{Predecessor, Restore, RestorePause, RestoredRecord};
-use crate::storage::codec::frozen::{Frozen, frozen};
+use crate::storage::codec::frozen::{Frozen, frozen, stored_enum};
 use crate::storage::codec::v2::restore::ActivatedV2;
 
 frozen! {
@@ -17,8 +17,8 @@ frozen! {
 
 frozen! { struct PredecessorV3 for Predecessor { first_lost: u64, oldest_open: u64, written_at: u64, lease: u64, replaced_at: u64 } }
 
-frozen! {
-    enum RestoreCommandV3 for RestoreCommand {
+stored_enum! {
+    RestoreCommandV3 {
         Resume { graph: u64, deadlines: PassedDeadlinesV3 },
         PreviousLease { ttl: u64 },
     }

@@ -1,12 +1,13 @@
 //! Integration tests that run several replicas in one process.
 //!
-//! All tests but those in `system` run in virtual time, and every duration in them is virtual.
+//! All tests but those in `system` and `full_queue` run in virtual time, and every duration in them is virtual.
 
 mod bootstrap;
 mod drafts;
 mod elect;
 mod failover;
 mod foreign;
+mod full_queue;
 mod harness;
 mod identity;
 mod limits;

@@ -7,7 +7,7 @@ use std::sync::{Arc, Mutex};
 use antfarm_env::{Env, Listener, Net, Network, Stream, SystemEnvironment, TcpNetwork};
 use antfarm_model::{LogIndex, MemberId};
 use antfarm_replication::{Member, Replica, ReplicaConfig, SystemRuntime};
-use antfarm_storage::{SledEngine, SystemDisk};
+use antfarm_storage::{QueuedEngine, SledEngine, SystemDisk};
 use futures_util::future::try_join_all;
 
 use crate::harness::{Cluster, eventually, name, propose};
@@ -28,19 +28,31 @@ impl Network for Bound {
 
 /// Starts `count` members with their data under `folder`.
 async fn on_sled(folder: &Path, count: u64) -> Cluster {
-    let (mut members, mut nets) = (BTreeMap::new(), Vec::new());
+    let mut engines = Vec::new();
     for id in 1..=count {
+        let log = folder.join(format!("log-{id}"));
+        engines.push(Arc::new(eventually("the database is free", async || SledEngine::open(&log).ok()).await));
+    }
+    on_engines(folder, &engines, |config| (config.snapshot_floor_bytes, config.entries_kept) = (1024, 10)).await
+}
+
+/// Starts one member on each engine, with its snapshots under `folder`.
+pub(crate) async fn on_engines(
+    folder: &Path,
+    engines: &[Arc<QueuedEngine>],
+    configure: fn(&mut ReplicaConfig),
+) -> Cluster {
+    let (mut members, mut nets) = (BTreeMap::new(), Vec::new());
+    for id in 1..=engines.len() as u64 {
         let listener = TcpNetwork.listen("127.0.0.1:0").await.expect("a free port");
         members.insert(MemberId(id), Member { raft: listener.local_address(), http: listener.local_address() });
         nets.push(Net::new(Bound(Mutex::new(Some(listener)))));
     }
     let mut cluster = Cluster::new(0);
-    for ((id, member), net) in members.iter().zip(nets) {
+    for (((id, member), net), engine) in members.iter().zip(nets).zip(engines) {
         let mut config = ReplicaConfig::new(name("ants"), *id, member.raft.clone(), members.clone());
-        config.snapshot_floor_bytes = 1024;
-        config.entries_kept = 10;
-        let (log, snapshots) = (folder.join(format!("log-{id}")), folder.join(format!("snapshots-{id}")));
-        let engine = Arc::new(eventually("the database is free", async || SledEngine::open(&log).ok()).await);
+        configure(&mut config);
+        let (engine, snapshots) = (engine.clone(), folder.join(format!("snapshots-{id}")));
         let env = Env::new(SystemEnvironment::current());
         let replica = Replica::start::<SystemRuntime>(config, env, net, engine, Arc::new(SystemDisk), &snapshots);
         cluster.replicas.insert(id.0, replica.await.expect("the member starts"));

@@ -24,7 +24,7 @@ pub(crate) struct Queue {
     state: Mutex<State>,
     /// Signalled when a change is queued or the queue is closed.
     filled: Condvar,
-    /// Signalled when a group commit has finished or the engine has failed.
+    /// Signalled when a group commit has finished, the files are lost or the engine has failed.
     drained: Condvar,
 }
 
@@ -47,6 +47,13 @@ pub(crate) struct State {
 }
 
 impl State {
+    /// Whether callers must wait. Once the files are lost the queue never drains, so a caller that waits never returns.
+    /// The lower limit then gives way, which lets the owner notice the loss and stop writing.
+    fn is_full(&self) -> bool {
+        let limit = if self.lost_files.is_some() { QUEUE_BYTES } else { self.max_bytes };
+        self.bytes >= limit && self.failure.is_none()
+    }
+
     fn evict(&mut self) {
         self.view.evict(RECENT_BYTES.min(self.max_bytes), self.written);
     }
@@ -110,7 +117,7 @@ impl Queue {
         on_durable: OnDurable,
         make: impl FnOnce(&mut View, u64) -> Result<Change, StorageError>,
     ) {
-        let full = |state: &mut State| state.bytes >= state.max_bytes && state.failure.is_none();
+        let full = |state: &mut State| state.is_full();
         let mut state = self.drained.wait_while(self.state(), full).unwrap_or_else(PoisonError::into_inner);
         let number = state.changes + 1;
         let change = match &state.failure {
@@ -169,6 +176,7 @@ impl Queue {
         let mut state = self.state();
         if error.is_not_found() && state.stalls_on_lost_files {
             state.lost_files = Some(error.clone());
+            self.drained.notify_all();
             state = self.filled.wait_while(state, |state| !state.closing).unwrap_or_else(PoisonError::into_inner);
         }
         state.failure = Some(error.clone().into_failed());

@@ -21,6 +21,32 @@ from typing import Any, Literal
 
 from typing_extensions import NotRequired, TypedDict
 '''
+# The names of release 0.2.0 that the document no longer has.
+RELEASED = """
+# Deprecated names of earlier releases.
+AttemptReportPage = AttemptPage
+AttemptReport = Attempt
+ForagerDetails = Forager
+ForagerStatus = Forager
+GraphDetails = Graph
+GraphReport = Graph
+ListedGraph = Graph
+ListedNode = Node
+NodeDetails = Node
+NodeReport = Node
+OverviewDetails = Overview
+ScheduleDetails = Schedule
+ScheduleReport = Schedule
+
+class FlowCounts(TypedDict):
+    approvals: NotRequired[int]
+    failed_parents: NotRequired[int]
+    tolerated: NotRequired[int]
+class Requirements(TypedDict):
+    requires: NotRequired[dict[str, str]]
+class StoredFiles(TypedDict):
+    outputs: NotRequired[Outputs | None]
+"""
 
 Schema = dict[str, Any]
 
@@ -84,7 +110,7 @@ def generate() -> str:
     module, sources = Module(), "".join(path.read_text("utf-8") for path in VIEWS.parent.glob("_*.py"))
     for name in sorted(SCHEMAS.keys() & re.findall(r"\bviews\.(\w+)", sources)):
         module.named(name)
-    return "\n".join([HEADER, *module.definitions.values()])
+    return "\n".join([HEADER, *module.definitions.values(), RELEASED])
 
 
 if __name__ == "__main__":

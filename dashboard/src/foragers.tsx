@@ -13,7 +13,7 @@ import { count, duration, plural, words } from "./format";
 import { Allocation, ENFORCEMENT, ToolUsage } from "./resources";
 import { link, route } from "./router";
 
-type Details = Schemas["ForagerStatus"];
+type Details = Schemas["Forager"];
 
 const STATES: Schemas["ForagerState"][] = ["ready", "draining", "suspect", "lost", "quarantined", "stopped", "revoked"];
 const MAX_LISTED_TOOLS = 5;

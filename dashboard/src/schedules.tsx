@@ -21,7 +21,7 @@ type Summary = Schemas["Schedule"];
 const PAGE_SIZE = 25;
 const MAX_OUTCOMES = 12;
 
-function load(id: string): Promise<Schemas["ScheduleReport"]> {
+function load(id: string): Promise<Schemas["Schedule"]> {
   return call(api.GET("/v1/schedules/{id}", { params: { path: { id } } }));
 }
 
@@ -61,7 +61,7 @@ export function Schedules(): JSX.Element {
 function Row({ schedule }: { schedule: Summary }): JSX.Element {
   const { id, last, running, totals } = schedule;
   const { data } = usePoll(id, () => load(id), 60_000, JSON.stringify([last, running, totals]));
-  const recent = data?.history.slice(0, MAX_OUTCOMES).reverse() ?? [];
+  const recent = data?.history?.slice(0, MAX_OUTCOMES).reverse() ?? [];
   return (
     <tr>
       <th scope="row">
@@ -105,7 +105,7 @@ export function Schedule({ id }: { id: string }): JSX.Element {
       </div>
       <Loaded from={polled}>
         {(schedule) => {
-          const { totals, params, blocked_by: blockers = [] } = schedule;
+          const { totals, params = {}, history = [], blocked_by: blockers = [] } = schedule;
           return (
             <>
               <section class="card">
@@ -131,10 +131,10 @@ export function Schedule({ id }: { id: string }): JSX.Element {
                   }}
                 />
               </section>
-              <RunGrid history={schedule.history} />
+              <RunGrid history={history} />
               <section class="card">
                 <h2>Recent runs</h2>
-                <Runs runs={schedule.history} />
+                <Runs runs={history} />
               </section>
               <details class="card">
                 <summary>Graph document</summary>

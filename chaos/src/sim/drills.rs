@@ -77,7 +77,7 @@ async fn operate(harness: Harness, violation: Arc<OnceLock<String>>, mut random:
             let drill = match random.below(4) {
                 0 => client.renew_drill(running).await,
                 1 => client.report_drill(running, DrillState::Failed, vec![result(running)]).await,
-                _ => client.end_drill(running, DrillState::Passed).await,
+                _ => client.report_drill(running, DrillState::Passed, Vec::new()).await,
             };
             // Only a report ends a drill as failed.
             if drill.is_ok_and(|drill| drill.state == DrillState::Failed) {

@@ -58,7 +58,7 @@ impl<'a> OutageTest<'a> {
             let tool = json!({"name": "endless", "cost_class": "io", "disconnect_grace": format!("{grace}s")});
             client.define_tool(&serde_json::from_value(tool)?).await?;
             let graph = json!({"id": id, "nodes": {"n": {"tool": "endless", "retries": 0}}});
-            client.submit(graph.to_string(), "application/json").await?;
+            client.submit_graph(graph.to_string(), "application/json").await?;
         }
         let mut random = Random::new(plan.seed);
         sleep(Duration::from_millis(1_000 + random.below(300))).await;

@@ -139,14 +139,14 @@ pub(super) async fn time_contest(harness: &Harness, plan: &Plan, records: &mut R
         return;
     }
     let client = harness.client(&harness.queen_ids(), TIMEOUT);
-    if client.cluster_status().await.is_ok_and(|status| status.feature_level < FeatureLevel::V3.0) {
+    if client.show_cluster().await.is_ok_and(|status| status.feature_level < FeatureLevel::V3.0) {
         return;
     }
     let (graph, mut calls) = (contest("last-contest".into()), harness.collector.writer("client-last-contest"));
     submit(harness, &mut calls, 1, &graph).await;
     await_goal(records, Goal::LargeNodeRuns, async || {
         sleep(Duration::from_millis(200)).await;
-        let state = client.node(&graph.id, LARGE_NODE).await?.state;
+        let state = client.show_node(&graph.id, LARGE_NODE).await?.state;
         ensure!(state == "succeeded", "the large node is {state}");
         Ok(())
     })

@@ -177,7 +177,7 @@ impl Restorer<'_> {
     async fn resume_all(&self, restored: &Restored) -> anyhow::Result<()> {
         let client = self.harness.client(&self.reachable_queens(restored), RESTORE_TIMEOUT);
         for id in &restored.paused {
-            match client.resume_restored(id, Some(Deadlines::Expire)).await {
+            match client.resume_graph(id, Some(Deadlines::Expire)).await {
                 Err(ClientError::Refused(problem)) if problem.kind() == "conflict" => {} // cancelled by a client
                 Err(error) if error.is_not_found() && self.may_be_deleted(id) => {}
                 resumed => drop(resumed?),

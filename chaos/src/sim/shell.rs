@@ -36,7 +36,7 @@ async fn run_shell_graph(harness: &Harness, plan: &Plan) -> anyhow::Result<()> {
         {"id": "nul", "tool": "echo", "args": "\0"},
         {"id": "permanent", "run": "work", "args": {"A": {"$ref": "nul"}}, "retries": 5},
     ]});
-    client.submit(graph.to_string(), "application/json").await?;
+    client.submit_graph(graph.to_string(), "application/json").await?;
     let mut random = Random::new(plan.seed);
     for _ in 0..3 {
         sleep(Duration::from_millis(random.below(1_500))).await;

@@ -106,7 +106,7 @@ async fn operate(harness: Harness, acknowledged: Arc<Mutex<Acknowledged>>, mut r
             valid.last().map(|it| (it, true)).into_iter().chain(revoked.last().map(|it| (it, false)))
         {
             let queen = harness.any_queen(&mut random);
-            let read = harness.client_as(&[queen], Some(secret), TIMEOUT).tools(&Page::first()).await;
+            let read = harness.client_as(&[queen], Some(secret), TIMEOUT).tool_definitions(&Page::first()).await;
             let is_refused = matches!(&read, Err(ClientError::Refused(problem)) if problem.status == 401);
             if (is_valid && is_refused) || (!is_valid && read.is_ok()) {
                 let outcome = if is_valid { "refused the valid" } else { "accepted the revoked" };

@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use antfarm_client::api::requests::BackfillRequest;
-use antfarm_client::views::{GraphDetails, RunView, ScheduleDetails};
+use antfarm_client::views::{Graph, RunView};
 use antfarm_client::{Answer, Client, ClientError};
 use antfarm_model::{CatchUp, FeatureLevel, Resources, WallTime};
 use serde_json::json;
@@ -111,13 +111,7 @@ impl<S: OperatorContext> ScheduleOperator<S> {
             "graph": graph,
         });
         let (client, id, kind, digest) = (&self.client, &self.id, "application/json", self.bundle.map(bundle_digest));
-        let document = &document;
-        let request = || async move {
-            match digest {
-                Some(digest) => client.apply_schedule_with_bundle(id, document.to_string(), kind, digest).await,
-                None => client.apply_schedule(id, document.to_string(), kind).await,
-            }
-        };
+        let request = || client.put_schedule(id, document.to_string(), kind, digest);
         with_bundle(client, self.bundle, request).await.map(drop)
     }
 
@@ -129,7 +123,7 @@ impl<S: OperatorContext> ScheduleOperator<S> {
 
     async fn act(&mut self) -> Result<(), ClientError> {
         match self.random.below(14) {
-            0 => self.client.pause_schedule(&self.id).await.map(drop),
+            0 => self.client.set_schedule_paused(&self.id, true).await.map(drop),
             1 => self.apply().await,
             2 => {
                 self.record(ScheduleEvent::Triggering);
@@ -143,23 +137,23 @@ impl<S: OperatorContext> ScheduleOperator<S> {
                 self.client.backfill_schedule(&self.id, &BackfillRequest { from, to, dry_run: false }).await.map(drop)
             }
             4..8 => self.cancel_and_retry().await,
-            _ => self.client.resume_schedule(&self.id).await.map(drop),
+            _ => self.client.set_schedule_paused(&self.id, false).await.map(drop),
         }
     }
 
     /// Retries the latest cancelled run, and sometimes cancels the latest running one. Does nothing below feature level
     /// 3, where either action can make runs overlap.
     async fn cancel_and_retry(&mut self) -> Result<(), ClientError> {
-        if self.client.cluster_status().await?.feature_level < FeatureLevel::V3.0 {
+        if self.client.show_cluster().await?.feature_level < FeatureLevel::V3.0 {
             return Ok(());
         }
-        let history = self.client.schedule(&self.id).await?.history;
+        let history = self.client.show_schedule(&self.id).await?.history.unwrap_or_default();
         let latest = |state| history.iter().find(|run| run.state == state).and_then(|run| run.graph.clone());
         if let Some(graph) = latest("cancelled") {
-            let read: GraphDetails = self.call(&Call::Read { graph: graph.clone(), stale: false }).await?.json()?;
-            if read.graph.finished_at.is_some() {
+            let read: Graph = self.call(&Call::Read { graph: graph.clone(), stale: false }).await?.json()?;
+            if read.finished_at.is_some() {
                 // The retry is refused if it would overlap another run.
-                let _ = self.call(&Call::Retry { graph, run: read.run, from: None, confirmed: false }).await;
+                let _ = self.call(&Call::Retry { graph, run: read.run(), from: None, confirmed: false }).await;
             }
         }
         if let Some(graph) = latest("running").filter(|_| self.random.percent(60)) {
@@ -177,13 +171,13 @@ impl<S: OperatorContext> ScheduleOperator<S> {
     /// idle.
     async fn close(&self) -> Option<ScheduleEnd> {
         let (client, id) = (&self.client, self.id.as_str());
-        let resumed = retry_request(|| client.resume_schedule(id)).await?;
+        let resumed = retry_request(|| client.set_schedule_paused(id, false)).await?;
         let due_until = millis(resumed.next.first()?) - self.every_ms;
-        retry_request(|| client.schedule(id)).await?;
+        retry_request(|| client.show_schedule(id)).await?;
         sleep(RETRY_DELAY).await;
-        retry_request(|| client.pause_schedule(id)).await?;
-        let ScheduleDetails { schedule, history, .. } = retry_request(|| client.schedule(id)).await?;
-        let skipped = history.iter().filter(|run| run.state == "skipped");
+        retry_request(|| client.set_schedule_paused(id, true)).await?;
+        let schedule = retry_request(|| client.show_schedule(id)).await?;
+        let skipped = schedule.history.iter().flatten().filter(|run| run.state == "skipped");
         let skip = |run: &RunView| Skip {
             first: millis(&run.time),
             last: millis(run.until.as_ref().unwrap_or(&run.time)),

@@ -8,7 +8,7 @@ mod flow;
 use std::time::Duration;
 
 use antfarm_client::api::requests::RetryRequest;
-use antfarm_client::views::{NodeView, RetriedGraph};
+use antfarm_client::views::{GraphRetry, Node};
 use antfarm_client::{Answer, Ask, Client, ClientError, Page};
 use antfarm_model::FeatureLevel;
 use serde_json::Value;
@@ -81,7 +81,7 @@ impl<S: OperatorContext> WorkflowOperator<S> {
     /// Submits a workflow, then waits for and retries its runs. Returns `None` if the operator abandons the workflow.
     async fn operate(&mut self, spec: &Workflow) -> Option<()> {
         self.record(WorkflowEvent::Submitting(spec.clone()));
-        if self.client.cluster_status().await.is_ok_and(|status| status.feature_level >= FeatureLevel::V3.0) {
+        if self.client.show_cluster().await.is_ok_and(|status| status.feature_level >= FeatureLevel::V3.0) {
             self.record(WorkflowEvent::KeysFollowItems);
         }
         self.submit(spec).await?;
@@ -168,8 +168,8 @@ impl<S: OperatorContext> WorkflowOperator<S> {
                 .await
             {
                 Ok(answer) => {
-                    let view: RetriedGraph = answer.json().expect("a retry returns the graph");
-                    self.record(WorkflowEvent::Retried { retried: request.run?, run: view.run, new: view.new });
+                    let view: GraphRetry = answer.json().expect("a retry returns the graph");
+                    self.record(WorkflowEvent::Retried { retried: request.run?, run: view.graph.run(), new: view.new });
                     return Some(Response::Accepted);
                 }
                 Err(ClientError::Refused(problem)) if problem.kind() == "confirmation-required" => {
@@ -225,15 +225,15 @@ impl<S: OperatorContext> WorkflowOperator<S> {
     }
 
     async fn instances(&self) -> Option<Vec<InstanceEnd>> {
-        let end = |NodeView { id, node, index, state, attempts, .. }| InstanceEnd { id, node, index, state, attempts };
+        let end = |Node { id, node, index, state, attempts, .. }| InstanceEnd { id, node, index, state, attempts };
         let mut all = Vec::new();
-        for node in self.client.nodes(&self.graph, &Page::default()).await.ok()?.nodes {
+        for node in self.client.list_nodes(&self.graph, None, &Page::default()).await.ok()?.nodes {
             let Some(counts) = node.instances else {
                 all.push(end(node));
                 continue;
             };
             for index in 0..counts.total {
-                all.push(end(self.client.node(&self.graph, &format!("{}[{index}]", node.id)).await.ok()?));
+                all.push(end(self.client.show_node(&self.graph, &format!("{}[{index}]", node.id)).await.ok()?));
             }
         }
         Some(all)

@@ -5,6 +5,7 @@
 //! `UPDATE_EXPECT=1 cargo test -p antfarm-api`.
 
 mod access;
+mod compat;
 mod event;
 pub mod headers;
 #[cfg(test)]

@@ -9,6 +9,8 @@ use crate::{DrillState, FaultKind, TokenRole, Verdict};
 
 pub use flow::*;
 
+pub use crate::compat::requests::*;
+
 /// Resolves an instance in `needs_decision`.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema))]
@@ -48,23 +50,6 @@ pub struct RetryRequest {
     /// Allow repeating irrevocable nodes whose side effects may already have happened.
     #[serde(default)]
     pub repeat_irrevocable: bool,
-}
-
-/// A [`MemberChangeRequest`] without `spare`.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct MemberRequest {
-    /// The member id.
-    pub id: u64,
-    /// Address for clients and foragers.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub http: Option<String>,
-    /// Address for other queens.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub raft: Option<String>,
-    /// Promote an existing learner.
-    #[serde(default)]
-    pub voter: bool,
 }
 
 /// Adds a learner, marks one as a spare, or promotes one to voter.
@@ -149,14 +134,6 @@ pub struct DrillRequest {
     /// A description of the drill, at most 256 bytes. If it is omitted, the request only renews a running drill.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub plan: Option<String>,
-}
-
-/// Ends a drill.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct EndDrillRequest {
-    /// `passed`, `failed` or `aborted`.
-    pub state: DrillState,
 }
 
 /// Ends a drill, and optionally reports its results.

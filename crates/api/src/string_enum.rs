@@ -12,11 +12,12 @@ macro_rules! string_enum {
         $(added { $($added:ident = $added_text:expr,)+ })?
     ) => {
         $(#[doc = $doc])+
-        #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+        #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Default)]
         #[non_exhaustive]
         pub enum $name {
             $(#[doc = concat!("`", $text, "`")] $variant,)+
             /// A value that this build does not know. Queens never send it.
+            #[default]
             Unrecognized,
             $($(#[doc = concat!("`", $added_text, "`")] $added,)+)?
         }

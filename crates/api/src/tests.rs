@@ -1,6 +1,6 @@
 //! Tests that the types stay compatible with the released JSON and accept responses from newer queens.
 
-use crate::views::{JsonText, ToolPage, TroubleView};
+use crate::views::{JsonText, ToolDefinitionPage, Trouble};
 use crate::{Change, Event, GraphState, InstanceState, Problem, ProblemType};
 
 #[test]
@@ -32,7 +32,7 @@ fn events_with_unknown_types_states_or_fields_still_deserialize() {
 
 #[test]
 fn a_response_with_an_unknown_enum_value_keeps_the_original_string() {
-    let view: TroubleView = serde_json::from_str(r#"{"id":"a","state":"future","future":1}"#).expect("a view");
+    let view: Trouble = serde_json::from_str(r#"{"id":"a","state":"future","future":1}"#).expect("a view");
     assert_eq!((view.state(), view.state.as_str()), (InstanceState::Unrecognized, "future"));
     let problem: Problem =
         serde_json::from_str(r#"{"type":"urn:antfarm:problem:future","status":418,"future":1}"#).expect("a problem");
@@ -43,8 +43,9 @@ fn a_response_with_an_unknown_enum_value_keeps_the_original_string() {
 fn unknown_manifest_fields_in_a_response_are_ignored() {
     let page = r#"{"tools":[{"name":"t","cost_class":"io","future":1,"backoff":{"max":"9s","future":1}}]}"#;
     let known = r#"{"name":"t","cost_class":"io","backoff":{"max":"9s"}}"#;
-    let page: ToolPage = serde_json::from_str(page).expect("a page");
-    assert_eq!(page.tools, [serde_json::from_str(known).expect("a manifest")]);
+    let page: ToolDefinitionPage = serde_json::from_str(page).expect("a page");
+    let manifests: Vec<_> = page.tools.into_iter().map(|tool| tool.manifest).collect();
+    assert_eq!(manifests, [serde_json::from_str(known).expect("a manifest")]);
 }
 
 #[test]

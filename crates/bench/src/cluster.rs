@@ -9,7 +9,7 @@ use antfarm_cli_support::connection;
 use antfarm_cli_support::local_cluster::child::{Running, Spec};
 use antfarm_cli_support::local_cluster::layout::{Layout, Reservation, Scheduling};
 use antfarm_cli_support::logging::LOG;
-use antfarm_client::views::{ClusterView, ForagerView};
+use antfarm_client::views::{self, Forager};
 use antfarm_client::{Client, Page};
 use antfarm_drill::Sightings;
 use antfarm_env::{Env, SystemEnvironment};
@@ -78,7 +78,7 @@ pub(super) struct Healthy {
     /// The leader's member id.
     pub(super) leader: u64,
     pub(super) term: u64,
-    pub(super) foragers: Vec<ForagerView>,
+    pub(super) foragers: Vec<Forager>,
 }
 
 impl Cluster {
@@ -183,18 +183,18 @@ impl Cluster {
     }
 
     async fn check_health(&self) -> anyhow::Result<Healthy> {
-        let each = self.client.cluster_of_each().await;
-        let each: Vec<ClusterView> = each.into_iter().flatten().collect();
+        let each = self.client.show_cluster_of_each().await;
+        let each: Vec<views::Cluster> = each.into_iter().flatten().collect();
         ensure!(each.len() == self.queens.len(), "{} of {} queens respond", each.len(), self.queens.len());
         let (leader, term) = (each[0].leader.context("no leader")?, each[0].term);
         ensure!(
             each.iter().all(|view| (view.leader, view.term) == (Some(leader), term)),
             "they follow different leaders"
         );
-        let cluster = self.client.cluster().await?;
+        let cluster = self.client.show_cluster().await?;
         let members = &cluster.members;
         ensure!(members.iter().all(|member| member.reachable), "the leader cannot reach a queen");
-        let mut foragers = self.client.foragers(&Page::first()).await?.foragers;
+        let mut foragers = self.client.list_foragers(&Page::first()).await?.foragers;
         foragers.retain(|forager| self.foragers.iter().any(|(spec, _)| spec.name == forager.name));
         let ready = foragers.iter().filter(|forager| forager.state == "ready").count();
         ensure!(ready == self.foragers.len(), "{ready} of {} foragers are ready", self.foragers.len());

@@ -7,7 +7,7 @@ use std::time::Duration;
 use antfarm_cli_support::console::Console;
 use antfarm_cli_support::exit::Exit;
 use antfarm_cli_support::runtime;
-use antfarm_client::views::ForagerView;
+use antfarm_client::views::Forager;
 use antfarm_drill::{Ledger, Writer};
 use antfarm_env::SystemClocks;
 use anyhow::{Context, ensure};
@@ -179,7 +179,7 @@ impl Failover {
             }},
         });
         let Healthy { leader, term, .. } = cluster.healthy().await?;
-        let submitted = cluster.client.submit(long_graph.to_string(), "application/json").await?;
+        let submitted = cluster.client.submit_graph(long_graph.to_string(), "application/json").await?;
         sleep(cluster.env.jitter(MAX_JITTER)).await;
         let at = self.mode.inject(cluster, leader).await?;
         let sighting = timeout(RECOVERY_TIMEOUT, cluster.sightings.above(term)).await;
@@ -189,7 +189,7 @@ impl Failover {
         let acked = timeout(RECOVERY_TIMEOUT, writer.acked_after(sighting.at)).await;
         acked.context("no queen acknowledged a write")?;
         let gap = longest_gap(&writer.writes(), &(at..SystemClocks::monotonic())).unwrap_or_default();
-        let ended = cluster.client.watch_submitted(submitted).ended().await?;
+        let ended = cluster.client.watch_submission(submitted).ended().await?;
         ensure!(ended.state == "succeeded", "graph {} is {}", ended.id, ended.state);
         Ok((
             sighting.at.saturating_sub(at),
@@ -225,7 +225,7 @@ impl Report {
 }
 
 /// Counts the foragers whose incarnation changed although their processes kept running.
-pub(super) fn registered_again(before: &[ForagerView], after: &[ForagerView]) -> usize {
+pub(super) fn registered_again(before: &[Forager], after: &[Forager]) -> usize {
     let incarnations: BTreeMap<&str, u64> =
         before.iter().map(|forager| (forager.name.as_str(), forager.incarnation)).collect();
     after.iter().filter(|forager| incarnations.get(forager.name.as_str()) != Some(&forager.incarnation)).count()

@@ -49,7 +49,7 @@ async fn submit_at_rate(client: Client, graphs_per_second: u32, nodes: impl Fn(u
         let graph = json!({"id": format!("load-{number}"), "nodes": nodes(number)});
         tokio::spawn(async move {
             // Ignore a failed submission: it only lowers the load briefly.
-            let _ = client.submit(graph.to_string(), "application/json").await;
+            let _ = client.submit_graph(graph.to_string(), "application/json").await;
             drop(permit);
         });
     }

@@ -145,8 +145,8 @@ async fn cause_snapshots(cluster: &Cluster) -> anyhow::Result<()> {
         step.tick().await;
         number += 1;
         let graph = json!({"id": format!("filling-{number}"), "nodes": nodes});
-        let submitted = cluster.client.submit(graph.to_string(), "application/json").await?;
-        let ended = cluster.client.watch_submitted(submitted).ended().await?;
+        let submitted = cluster.client.submit_graph(graph.to_string(), "application/json").await?;
+        let ended = cluster.client.watch_submission(submitted).ended().await?;
         cluster.client.delete_graph(&ended.id).await?;
     }
     Ok(())

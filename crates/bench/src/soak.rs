@@ -9,8 +9,8 @@ use antfarm_cli_support::console::Console;
 use antfarm_cli_support::exit::Exit;
 use antfarm_cli_support::runtime;
 use antfarm_cli_support::table::Table;
+use antfarm_client::views::ToolDefinition;
 use antfarm_model::Span;
-use antfarm_model::document::ManifestDocument;
 use antfarm_report::Spread;
 use anyhow::{Context, ensure};
 use clap::Args;
@@ -86,7 +86,7 @@ impl Soak {
         let mut cluster = Cluster::start(shape, &tools, target).await?;
         let first = cluster.healthy().await?;
         for tool in &tools {
-            cluster.client.put_tool(&ManifestDocument::from(&tool.manifest)).await?;
+            cluster.client.define_tool(&ToolDefinition::new(&tool.manifest, None)).await?;
         }
         let load = Load::of(cluster.client.clone(), GRAPHS_PER_SECOND, mixed_work);
         let mut rounds = Vec::new();

@@ -2,7 +2,7 @@
 
 use antfarm_api::Operation;
 use antfarm_api::requests::Page;
-use antfarm_api::views::{GraphPage, TokenChangePage};
+use antfarm_api::views::{GraphList, TokenChangePage};
 
 use crate::address::with_query;
 use crate::client::Client;
@@ -12,7 +12,7 @@ use crate::store::or_unknown_route;
 impl Client {
     /// Lists archived graphs, most recently finished first. `search` selects those whose id contains it. A page can be
     /// short or empty before the list ends.
-    pub async fn archived_graphs(&self, page: &Page, search: Option<&str>) -> Result<GraphPage, ClientError> {
+    pub async fn list_archived_graphs(&self, page: &Page, search: Option<&str>) -> Result<GraphList, ClientError> {
         self.read(searched(Operation::ListArchivedGraphs, page, search)).await.map_err(or_unknown_route)
     }
 
@@ -23,7 +23,7 @@ impl Client {
     }
 }
 
-fn searched(operation: Operation, page: &Page, search: Option<&str>) -> String {
+pub(crate) fn searched(operation: Operation, page: &Page, search: Option<&str>) -> String {
     let Page { after, limit, state } = page.clone();
     let (limit, search) = (limit.map(|limit| limit.to_string()), search.map(str::to_owned));
     with_query(operation.path(), &[("after", after), ("limit", limit), ("state", state), ("search", search)])

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use antfarm_api::views::{BackupList, StoredBackups};
+use antfarm_api::views::Backups;
 use antfarm_api::{Operation, Problem, ProblemType};
 use bytes::Bytes;
 use http_body_util::BodyExt;
@@ -32,12 +32,7 @@ pub struct BackupStream {
 
 impl Client {
     /// Lists the verified automatic backups.
-    pub async fn backups(&self) -> Result<BackupList, ClientError> {
-        self.open(&Ask::read(Operation::ListBackups.path())).await.map_err(or_unknown_route)?.json().await
-    }
-
-    /// Like [`Self::backups`], and tells which of them a second queen confirmed.
-    pub async fn stored_backups(&self) -> Result<StoredBackups, ClientError> {
+    pub async fn list_backups(&self) -> Result<Backups, ClientError> {
         self.open(&Ask::read(Operation::ListBackups.path())).await.map_err(or_unknown_route)?.json().await
     }
 

@@ -6,7 +6,7 @@ use antfarm_model::ContentDigest;
 use hyper::StatusCode;
 
 use crate::Ask;
-use crate::address::with_query;
+use crate::bundles::naming;
 use crate::client::{Client, JSON};
 use crate::error::ClientError;
 
@@ -18,7 +18,7 @@ impl Client {
         documents: &[String],
         bundle: Option<ContentDigest>,
     ) -> Result<SubmittedBatch, ClientError> {
-        let target = with_query(Operation::SubmitBatch.path(), &[("bundle", bundle.map(|digest| digest.to_string()))]);
+        let target = naming(Operation::SubmitBatch.path(), bundle);
         let answer = self.ask(&Ask::post(target, format!(r#"{{"graphs":[{}]}}"#, documents.join(",")), JSON)).await;
         answer.map_err(|error| error.or_old_queen(StatusCode::NOT_FOUND.as_u16()))?.json()
     }

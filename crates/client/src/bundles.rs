@@ -1,13 +1,13 @@
-//! Sends bundles, and the graphs and schedules that use them. These requests need feature level 3.
+//! Sends bundles. These requests need feature level 3.
 
-use antfarm_api::views::{AppliedSchedule, BundleView};
+use antfarm_api::views::BundleView;
 use antfarm_api::{Operation, ProblemType};
 use antfarm_model::ContentDigest;
 use bytes::Bytes;
 use hyper::Method;
 
 use crate::address::{path, with_query};
-use crate::client::{Client, Submitted};
+use crate::client::Client;
 use crate::error::ClientError;
 use crate::store::or_unknown_route;
 use crate::transport::Ask;
@@ -53,32 +53,11 @@ impl Client {
             Err(error) => Err(error),
         }
     }
-
-    /// Like [`submit`](Self::submit), for a graph whose files are in a bundle that the cluster has.
-    pub async fn submit_with_bundle(
-        &self,
-        document: impl Into<Bytes>,
-        kind: &'static str,
-        digest: ContentDigest,
-    ) -> Result<Submitted, ClientError> {
-        self.send_graph(&Ask::post(naming(Operation::SubmitGraph.path(), digest), document, kind)).await
-    }
-
-    /// Like [`apply_schedule`](Self::apply_schedule), for a graph whose files are in a bundle that the cluster has.
-    pub async fn apply_schedule_with_bundle(
-        &self,
-        id: &str,
-        document: impl Into<Bytes>,
-        kind: &'static str,
-        digest: ContentDigest,
-    ) -> Result<AppliedSchedule, ClientError> {
-        let ask = Ask::change(Method::PUT, naming(&path(Operation::PutSchedule, &[id]), digest));
-        self.ask(&ask.with_body(document, kind)).await.map_err(or_unknown_route)?.json()
-    }
 }
 
-fn naming(path: &str, digest: ContentDigest) -> String {
-    with_query(path, &[("bundle", Some(digest.to_string()))])
+/// Adds the query parameter that names a bundle, if there is one.
+pub(crate) fn naming(path: &str, bundle: Option<ContentDigest>) -> String {
+    with_query(path, &[("bundle", bundle.map(|digest| digest.to_string()))])
 }
 
 #[cfg(test)]
@@ -110,7 +89,7 @@ mod tests {
 
     /// Sends a request that uses a bundle. Returns the outcome, and the paths of all requests.
     async fn submit(mock: &MockQueens) -> (Result<(), ClientError>, String) {
-        let (client, ask) = (mock.client(), Ask::read(naming("/v1/graphs", DIGEST)));
+        let (client, ask) = (mock.client(), Ask::read(naming("/v1/graphs", Some(DIGEST))));
         let result = client.with_bundle(DIGEST, "tar".into(), || client.ask(&ask)).await;
         let requests = mock.requests();
         let paths: Vec<_> = requests.iter().filter_map(|request| Some(request.split_once("/v1/")?.1)).collect();

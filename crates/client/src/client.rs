@@ -1,20 +1,18 @@
-//! The client, with a typed method for each API operation.
+//! The client, with its requests about foragers and the cluster.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use antfarm_api::Operation;
-use antfarm_api::requests::RetryRequest;
 use antfarm_api::requests::{MemberChangeRequest, Page, TransferRequest};
 use antfarm_env::{Env, Net};
 use antfarm_tls::Trust;
-use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use hyper::{Method, StatusCode};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use serde_json::{Value, json};
+use serde_json::json;
 use tokio::time::{Instant, timeout};
 
 use crate::address::{path, server, with_query};
@@ -23,12 +21,7 @@ use crate::error::ClientError;
 use crate::events::EventStream;
 use crate::search::Search;
 use crate::transport::{Ask, Copies, Transport};
-use crate::views::{
-    AttemptPage, ChangedMember, ClusterDetails, ClusterStatus, ClusterView, DecidedNode, ExplanationView,
-    ForagerDetails, ForagerDetailsPage, ForagerPage, ForagerView, GraphPage, GraphReport, GraphView, LeaderView,
-    LogChunkView, NodeDetails, NodeFlow, NodePage, NodeReport, NodeView, ResultPage, RetriedGraph, Transferred,
-    Upgraded,
-};
+use crate::views::{ChangedMember, Cluster, Forager, ForagerList, LeaderView, Transferred, Upgraded};
 
 pub(crate) const JSON: &str = "application/json";
 
@@ -45,17 +38,6 @@ pub struct Client {
     /// The index in `servers` of the queen to try first. This is the leader named in the last response, if `servers`
     /// has it, and otherwise the queen that responded last.
     preferred: Arc<AtomicUsize>,
-}
-
-/// The response to a graph submission.
-#[derive(Debug, Clone, PartialEq)]
-pub struct Submitted {
-    /// Whether this submission created the graph. False for a resubmission.
-    pub new: bool,
-    /// The graph.
-    pub graph: GraphView,
-    /// The log index that the response reflects.
-    pub index: u64,
 }
 
 impl Client {
@@ -179,185 +161,41 @@ impl Client {
         self.ask(&Ask::change(Method::DELETE, path)).await.map(|_| ())
     }
 
-    // Requests about graphs.
-
-    /// Submits a graph; `kind` is the media type of the document: `application/json`, `application/yaml` or
-    /// `application/x-ndjson`.
-    pub async fn submit(&self, document: impl Into<Bytes>, kind: &'static str) -> Result<Submitted, ClientError> {
-        self.send_graph(&Ask::post(Operation::SubmitGraph.path(), document, kind)).await
-    }
-
-    pub(crate) async fn send_graph(&self, ask: &Ask) -> Result<Submitted, ClientError> {
-        let answer = self.ask(ask).await?;
-        Ok(Submitted {
-            new: answer.status == StatusCode::CREATED,
-            graph: answer.json()?,
-            index: answer.require_index()?,
-        })
-    }
-
-    /// Lists graphs in submission order.
-    pub async fn graphs(&self, page: &Page) -> Result<GraphPage, ClientError> {
-        self.read(paged(page, Operation::ListGraphs.path())).await
-    }
-
-    /// Returns the current state of a graph.
-    pub async fn graph(&self, id: &str) -> Result<GraphView, ClientError> {
-        self.read(path(Operation::ShowGraph, &[id])).await
-    }
-
-    /// Returns the current state of a graph, and the log index that it reflects.
-    pub(crate) async fn graph_with_index(&self, id: &str) -> Result<(GraphReport, u64), ClientError> {
-        let answer = self.ask(&Ask::read(path(Operation::ShowGraph, &[id]))).await?;
-        Ok((answer.json()?, answer.require_index()?))
-    }
-
-    /// Cancels a graph.
-    pub async fn cancel(&self, id: &str) -> Result<GraphView, ClientError> {
-        self.post(path(Operation::CancelGraph, &[id]), &json!({})).await
-    }
-
-    /// Pauses a graph. The leader assigns none of its nodes until it is resumed.
-    pub async fn pause(&self, id: &str) -> Result<GraphView, ClientError> {
-        self.post(path(Operation::PauseGraph, &[id]), &json!({})).await
-    }
-
-    /// Resumes a paused graph.
-    pub async fn resume(&self, id: &str) -> Result<GraphView, ClientError> {
-        self.post(path(Operation::ResumeGraph, &[id]), &json!({})).await
-    }
-
-    /// Reruns a finished graph's unsuccessful nodes. Set `request.run`, so that a resent request cannot start two runs.
-    pub async fn retry(&self, id: &str, request: &RetryRequest) -> Result<RetriedGraph, ClientError> {
-        self.post(path(Operation::RetryGraph, &[id]), request).await
-    }
-
-    /// Removes a finished graph.
-    pub async fn delete_graph(&self, id: &str) -> Result<(), ClientError> {
-        self.delete(path(Operation::DeleteGraph, &[id])).await
-    }
-
-    /// Lists a graph's results in node order.
-    pub async fn results(&self, id: &str, page: &Page) -> Result<ResultPage, ClientError> {
-        self.read(paged(page, &path(Operation::ListResults, &[id]))).await
-    }
-
-    // Requests about nodes.
-
-    /// Lists nodes in submission order. With a state filter, lists individual instances.
-    pub async fn nodes(&self, graph: &str, page: &Page) -> Result<NodePage, ClientError> {
-        self.read(paged(page, &path(Operation::ListNodes, &[graph]))).await
-    }
-
-    /// Returns a node, or one instance of an array node (`fan[3]`).
-    pub async fn node(&self, graph: &str, node: &str) -> Result<NodeView, ClientError> {
-        self.read(path(Operation::ShowNode, &[graph, node])).await
-    }
-
-    /// Like [`node`](Self::node), with the labels that it requires.
-    pub async fn node_details(&self, graph: &str, node: &str) -> Result<NodeDetails, ClientError> {
-        self.node_report(graph, node).await.map(|report| report.details)
-    }
-
-    /// Like [`node_details`](Self::node_details), with the number and size of its outputs.
-    pub async fn node_report(&self, graph: &str, node: &str) -> Result<NodeReport, ClientError> {
-        #[derive(serde::Deserialize)]
-        struct Rest {
-            #[serde(default)]
-            flow: NodeFlow,
-            #[serde(default)]
-            resources: crate::views::NodeResources,
-        }
-        let answer = self.ask(&Ask::read(path(Operation::ShowNode, &[graph, node]))).await?;
-        let details = NodeDetails { node: answer.json()?, requirements: answer.json()? };
-        let Rest { flow, resources } = answer.json()?;
-        Ok(NodeReport { details, stored: answer.json()?, flow, resources })
-    }
-
-    /// Returns a node's result as JSON text, preserving key order and numeric precision. An array node yields a list.
-    pub async fn result_text(&self, graph: &str, node: &str) -> Result<String, ClientError> {
-        Ok(self.ask(&Ask::read(path(Operation::ShowResult, &[graph, node]))).await?.text())
-    }
-
-    /// Explains why an instance is in its current state.
-    pub async fn explain(&self, graph: &str, node: &str) -> Result<ExplanationView, ClientError> {
-        self.read(path(Operation::ExplainNode, &[graph, node])).await
-    }
-
-    /// Lists the retained attempts of an instance.
-    pub async fn attempts(&self, graph: &str, node: &str) -> Result<AttemptPage, ClientError> {
-        self.read(path(Operation::ListAttempts, &[graph, node])).await
-    }
-
-    /// Returns the part of an attempt's log that its forager has retained.
-    pub async fn log(&self, graph: &str, node: &str, fence: u64) -> Result<String, ClientError> {
-        Ok(self.ask(&Ask::read(path(Operation::ShowLog, &[graph, node, &fence.to_string()]))).await?.text())
-    }
-
-    /// The chunk of an attempt's log at `offset`, which is 0 or the `next_offset` of the previous chunk.
-    pub async fn log_chunk(
-        &self,
-        graph: &str,
-        node: &str,
-        fence: u64,
-        offset: u64,
-    ) -> Result<LogChunkView, ClientError> {
-        self.read(format!("{}?offset={offset}", path(Operation::ReadLog, &[graph, node, &fence.to_string()]))).await
-    }
-
-    /// Resolves an instance in `needs_decision`; `ruling` is a serialized
-    /// [`DecideRequest`](antfarm_api::requests::DecideRequest).
-    pub async fn decide(&self, graph: &str, node: &str, ruling: &Value) -> Result<DecidedNode, ClientError> {
-        self.post(path(Operation::DecideNode, &[graph, node]), ruling).await
-    }
-
     // Requests about foragers.
 
     /// Lists foragers in registration order.
-    pub async fn foragers(&self, page: &Page) -> Result<ForagerPage, ClientError> {
+    pub async fn list_foragers(&self, page: &Page) -> Result<ForagerList, ClientError> {
         self.read(paged(page, Operation::ListForagers.path())).await
     }
 
     /// Returns a forager with its open attempts.
-    pub async fn forager(&self, name: &str) -> Result<ForagerView, ClientError> {
-        self.read(path(Operation::ShowForager, &[name])).await
-    }
-
-    /// Like [`foragers`](Self::foragers), with their labels.
-    pub async fn foragers_with_labels(&self, page: &Page) -> Result<ForagerDetailsPage, ClientError> {
-        self.read(paged(page, Operation::ListForagers.path())).await
-    }
-
-    /// Like [`forager`](Self::forager), with its labels.
-    pub async fn forager_details(&self, name: &str) -> Result<ForagerDetails, ClientError> {
+    pub async fn show_forager(&self, name: &str) -> Result<Forager, ClientError> {
         self.read(path(Operation::ShowForager, &[name])).await
     }
 
     /// Stops assigning work to a forager.
-    pub async fn drain(&self, name: &str) -> Result<ForagerView, ClientError> {
+    pub async fn drain_forager(&self, name: &str) -> Result<Forager, ClientError> {
         self.post(path(Operation::DrainForager, &[name]), &json!({})).await
     }
 
     /// Ends a forager's drain or quarantine.
-    pub async fn undrain(&self, name: &str) -> Result<ForagerView, ClientError> {
+    pub async fn undrain_forager(&self, name: &str) -> Result<Forager, ClientError> {
         self.post(path(Operation::UndrainForager, &[name]), &json!({})).await
     }
 
     // Requests about the cluster and its members.
 
-    /// Like [`Client::cluster`], with the feature level and each member's version.
-    pub async fn cluster_status(&self) -> Result<ClusterStatus, ClientError> {
+    /// Returns the cluster status as the responding queen sees it.
+    pub async fn show_cluster(&self) -> Result<Cluster, ClientError> {
         self.read(path(Operation::ShowCluster, &[])).await
     }
 
-    /// Like [`Client::cluster_status`], with the cluster's redundancy. If the responding queen knows no leader, as after
-    /// losing its disk, prefers a queen that knows one, and then a queen with data.
-    pub async fn cluster_details(&self) -> Result<ClusterDetails, ClientError> {
-        let rank = |ClusterDetails { status, .. }: &ClusterDetails| {
-            (status.cluster.leader.is_some(), !status.cluster.members.is_empty())
-        };
-        let first: ClusterDetails = self.read(path(Operation::ShowCluster, &[])).await?;
-        if first.status.cluster.leader.is_some() || self.servers.len() == 1 {
+    /// Like [`Client::show_cluster`]. If the responding queen knows no leader, as after losing its disk, prefers a queen
+    /// that knows one, and then a queen with data.
+    pub async fn find_cluster(&self) -> Result<Cluster, ClientError> {
+        let rank = |cluster: &Cluster| (cluster.leader.is_some(), !cluster.members.is_empty());
+        let first = self.show_cluster().await?;
+        if first.leader.is_some() || self.servers.len() == 1 {
             return Ok(first);
         }
         let others = self.status_of_each(self.timeout.min(OTHER_STATUS_TIMEOUT)).await.into_iter().flatten();
@@ -376,22 +214,17 @@ impl Client {
         removed.map_err(|error| error.or_old_queen(StatusCode::METHOD_NOT_ALLOWED.as_u16()))
     }
 
-    /// Returns the cluster status as the responding queen sees it.
-    pub async fn cluster(&self) -> Result<ClusterView, ClientError> {
-        self.read(path(Operation::ShowCluster, &[])).await
-    }
-
     /// Returns the leader that the responding queen knows. This is cheaper than the full cluster status.
     pub async fn leader(&self) -> Result<LeaderView, ClientError> {
         self.read(format!("{}?scope=member", Operation::ShowCluster.path())).await
     }
 
     /// Requests the cluster status from every queen, in the order of [`Client::servers`]. A failed request is `None`.
-    pub async fn cluster_of_each(&self) -> Vec<Option<ClusterView>> {
+    pub async fn show_cluster_of_each(&self) -> Vec<Option<Cluster>> {
         self.status_of_each(self.timeout).await
     }
 
-    async fn status_of_each<T: DeserializeOwned>(&self, within: Duration) -> Vec<Option<T>> {
+    async fn status_of_each(&self, within: Duration) -> Vec<Option<Cluster>> {
         let requests = self.servers.iter().map(async |server| {
             let answer = timeout(
                 within,

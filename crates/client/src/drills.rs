@@ -27,12 +27,8 @@ impl Client {
         self.put_drill(id, None).await
     }
 
-    /// Ends a drill. The leader then removes its canaries.
-    pub async fn end_drill(&self, id: DrillId, state: DrillState) -> Result<DrillView, ClientError> {
-        self.report_drill(id, state, Vec::new()).await
-    }
-
-    /// Ends a drill with results, which the cluster keeps. Needs feature level 3, unless `results` is empty.
+    /// Ends a drill, after which the leader removes its canaries. The cluster keeps the `results`, which need feature
+    /// level 3 unless there are none.
     pub async fn report_drill(
         &self,
         id: DrillId,

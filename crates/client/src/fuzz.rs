@@ -10,7 +10,9 @@ use serde::de::DeserializeOwned;
 
 use crate::answer::Answer;
 use crate::sse::{Message, Parser};
-use crate::views::{AttemptPage, ClusterView, ExplanationView, ForagerPage, GraphPage, NodePage, ResultPage, ToolPage};
+use crate::views::{
+    AttemptList, Cluster, ExplanationView, ForagerList, GraphList, NodeList, ResultPage, ToolDefinitionPage,
+};
 use crate::{Problem, WatchedEvent};
 
 const FOLDER: &str = env!("CARGO_MANIFEST_DIR");
@@ -115,14 +117,14 @@ fn fuzzed_response_bodies_are_rejected_or_round_trip() {
         .run(
             |bytes| {
                 let all = [
-                    round_trips::<GraphPage>(bytes),
-                    round_trips::<NodePage>(bytes),
+                    round_trips::<GraphList>(bytes),
+                    round_trips::<NodeList>(bytes),
                     round_trips::<ResultPage>(bytes),
-                    round_trips::<ForagerPage>(bytes),
-                    round_trips::<ToolPage>(bytes),
-                    round_trips::<AttemptPage>(bytes),
+                    round_trips::<ForagerList>(bytes),
+                    round_trips::<ToolDefinitionPage>(bytes),
+                    round_trips::<AttemptList>(bytes),
                     round_trips::<ExplanationView>(bytes),
-                    round_trips::<ClusterView>(bytes),
+                    round_trips::<Cluster>(bytes),
                 ];
                 all.contains(&true).then_some(())
             },

@@ -2,15 +2,14 @@
 
 use std::time::Duration;
 
-use antfarm_api::{Change, GraphState, InstanceState, Operation, headers};
-use bytes::Bytes;
+use antfarm_api::{Change, GraphState, InstanceState};
 use tokio::time::Instant;
 
-use crate::client::{Client, Submitted};
+use crate::client::Client;
 use crate::error::ClientError;
 use crate::events::{EventStream, WatchedEvent};
-use crate::transport::Ask;
-use crate::views::{GraphFlow, GraphView};
+use crate::graphs::SubmittedGraph;
+use crate::views::Graph;
 
 /// How long an established watch keeps retrying while no queen or no leader responds.
 const RETRY_TIMEOUT: Duration = Duration::from_mins(2);
@@ -20,12 +19,11 @@ const RETRY_TIMEOUT: Duration = Duration::from_mins(2);
 /// The watch starts with a linearizable read and follows the events after that read's log index. It reads again only
 /// after an event other than a node's state change, or after a gap in the stream.
 #[derive(Debug)]
-pub struct GraphWatch {
+pub struct Watch {
     client: Client,
-    graph: GraphView,
-    flow: GraphFlow,
+    graph: Graph,
     /// The log index of the last read of `graph`.
-    index: u64,
+    pub(crate) index: u64,
     events: EventStream,
     /// Whether the event that finishes the graph has been returned.
     has_returned_end: bool,
@@ -45,44 +43,29 @@ impl Client {
     ///
     /// # Errors
     /// If the graph does not exist, or no leader responds.
-    pub async fn watch_graph(&self, id: &str) -> Result<GraphWatch, ClientError> {
-        let (report, index) = self.graph_with_index(id).await?;
-        Ok(GraphWatch { flow: report.flow, ..GraphWatch::from(self.clone(), report.details.graph, index) })
+    pub async fn watch(&self, id: &str) -> Result<Watch, ClientError> {
+        let (graph, index) = self.graph_with_index(id).await?;
+        Ok(Watch::new(self.clone(), graph, index))
     }
 
     /// Watches a graph, starting from the response to its submission.
-    pub fn watch_submitted(&self, submitted: Submitted) -> GraphWatch {
-        GraphWatch::from(self.clone(), submitted.graph, submitted.index)
-    }
-
-    /// Like [`Client::submit`], but the queen delays its response by up to 200 ms while the graph runs. A graph that
-    /// finishes by then needs no second request. Queens before 0.2.0 respond at once.
-    pub async fn submit_and_wait_briefly(
-        &self,
-        document: impl Into<Bytes>,
-        kind: &'static str,
-    ) -> Result<Submitted, ClientError> {
-        let mut ask = Ask::post(Operation::SubmitGraph.path(), document, kind);
-        ask.headers.push((headers::WAIT, "200ms".to_owned()));
-        self.send_graph(&ask).await
+    pub fn watch_submission(&self, submission: SubmittedGraph) -> Watch {
+        Watch::new(self.clone(), submission.graph, submission.index)
     }
 }
 
-impl GraphWatch {
-    fn from(client: Client, graph: GraphView, index: u64) -> Self {
+impl Watch {
+    pub(crate) fn new(client: Client, graph: Graph, index: u64) -> Self {
         let events = events(&client, &graph, index);
-        Self { client, graph, flow: GraphFlow::default(), index, events, has_returned_end: false }
+        Self { client, graph, index, events, has_returned_end: false }
     }
 
-    /// The graph's state, including every event returned so far.
-    pub fn graph(&self) -> &GraphView {
+    /// The graph at its last read, with instance counts that include every event returned so far.
+    ///
+    /// The watch reads the graph when an approval begins to wait or is answered. After [`Client::watch_submission`],
+    /// `flow` is empty until the first read.
+    pub fn graph(&self) -> &Graph {
         &self.graph
-    }
-
-    /// The graph's approvals and clean-up at its last read. The watch reads the graph when an approval begins to wait
-    /// or is answered. After [`Client::watch_submitted`], this is empty until the first read.
-    pub fn flow(&self) -> &GraphFlow {
-        &self.flow
     }
 
     /// Waits for the next update. Returns `None` once the graph has finished and every event was returned. Cancel safe.
@@ -124,7 +107,7 @@ impl GraphWatch {
     ///
     /// # Errors
     /// As [`next`](Self::next).
-    pub async fn ended(mut self) -> Result<GraphView, ClientError> {
+    pub async fn ended(mut self) -> Result<Graph, ClientError> {
         while self.next().await?.is_some() {}
         Ok(self.graph)
     }
@@ -140,8 +123,8 @@ impl GraphWatch {
         let began = Instant::now();
         loop {
             match self.client.graph_with_index(&self.graph.id).await {
-                Ok((report, index)) => {
-                    (self.graph, self.flow, self.index) = (report.details.graph, report.flow, index);
+                Ok(read) => {
+                    (self.graph, self.index) = read;
                     return Ok(());
                 }
                 Err(ClientError::NoLeader(_) | ClientError::OutcomeUnknown(_)) if began.elapsed() < RETRY_TIMEOUT => {}
@@ -152,12 +135,12 @@ impl GraphWatch {
 }
 
 /// The stream of a graph's events after log index `index`.
-fn events(client: &Client, graph: &GraphView, index: u64) -> EventStream {
+fn events(client: &Client, graph: &Graph, index: u64) -> EventStream {
     EventStream::new(client.clone(), Some(index), Some(graph.id.clone()), RETRY_TIMEOUT)
 }
 
 /// Updates the graph's counts for `number` instances that changed state.
-fn recount(graph: &mut GraphView, number: u32, from: InstanceState, to: InstanceState) {
+fn recount(graph: &mut Graph, number: u32, from: InstanceState, to: InstanceState) {
     // A paused graph reports its ready instances as waiting.
     let paused = graph.state() == GraphState::Paused;
     let shown = |state| if paused && state == InstanceState::Ready { InstanceState::Waiting } else { state };
@@ -203,14 +186,14 @@ mod tests {
 
     /// Runs a watch to its end. Returns, per update, the log index, graph state, and waiting and succeeded counts.
     async fn collect_updates(mock: &MockQueens) -> Vec<(u64, String, u32, u32)> {
-        let mut watch = mock.client().watch_graph("g").await.expect("it is there");
+        let mut watch = mock.client().watch("g").await.expect("it is there");
         let mut collected = Vec::new();
         while let Some(seen) = watch.next().await.expect("the watch goes on") {
             let index = match seen {
                 Seen::Event(event) => event.index,
                 Seen::Gap => 0,
             };
-            let GraphView { state, nodes, .. } = watch.graph();
+            let Graph { state, nodes, .. } = watch.graph();
             collected.push((index, state.clone(), nodes.waiting, nodes.succeeded));
         }
         collected
@@ -299,7 +282,7 @@ mod tests {
             .respond("a:1", graph_response(10, "running", 3, 0))
             .respond("a:1", MockResponse::stream(&format!("id: 11\ndata: {removed}\n\n")))
             .respond("a:1", MockResponse::new(404, "", r#"{"type": "urn:antfarm:problem:not-found", "status": 404}"#));
-        let watch = mock.client().watch_graph("g").await.expect("it is there");
+        let watch = mock.client().watch("g").await.expect("it is there");
         assert!(watch.ended().await.expect_err("it is gone").is_not_found());
     }
 }

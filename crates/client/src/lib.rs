@@ -19,11 +19,12 @@ mod drills;
 mod error;
 mod events;
 mod files;
-mod flow;
 #[cfg(test)]
 mod fuzz;
 mod graph_watch;
+mod graphs;
 mod health;
+mod nodes;
 mod once;
 mod restore;
 mod schedules;
@@ -38,13 +39,16 @@ mod transport;
 
 pub use answer::Answer;
 pub use antfarm_api::requests::Page;
-pub use antfarm_api::{self as api, Fault, Problem, views};
+pub use antfarm_api::{self as api, Fault, Problem, view, views};
 pub use antfarm_tls::Trust;
 pub use backup::BackupStream;
-pub use client::{Client, Submitted};
+pub use client::Client;
+#[expect(deprecated, reason = "these names were released")]
+pub use compat::{GraphWatch, Submitted};
 pub use connect::{ConnectError, ConnectOptions};
 pub use error::ClientError;
 pub use events::{EventStream, WatchedEvent};
 pub use files::FileStream;
-pub use graph_watch::{GraphWatch, Seen};
+pub use graph_watch::{Seen, Watch};
+pub use graphs::{SubmitOptions, SubmittedGraph};
 pub use transport::Ask;

@@ -2,58 +2,47 @@
 
 use antfarm_api::Operation;
 use antfarm_api::requests::{BackfillRequest, Page, TriggerRequest};
-use antfarm_api::views::{
-    AppliedSchedule, Backfilled, BlockerView, SchedulePage, ScheduleReport, ScheduleView, TriggeredRun,
-};
+use antfarm_api::views::{Backfilled, Schedule, ScheduleChange, ScheduleList, TriggeredRun};
+use antfarm_model::ContentDigest;
 use bytes::Bytes;
 use hyper::{Method, StatusCode};
 use serde_json::json;
 
 use crate::address::path;
+use crate::bundles::naming;
 use crate::client::{Client, paged};
 use crate::error::ClientError;
 use crate::transport::Ask;
 
 impl Client {
     /// Creates or replaces a schedule. The document contains its graph; `kind` is `application/json` or
-    /// `application/yaml`.
-    pub async fn apply_schedule(
+    /// `application/yaml`. `bundle` names an uploaded bundle that holds the graph's `files`.
+    pub async fn put_schedule(
         &self,
         id: &str,
         document: impl Into<Bytes>,
         kind: &'static str,
-    ) -> Result<AppliedSchedule, ClientError> {
-        let ask = Ask::change(Method::PUT, path(Operation::PutSchedule, &[id])).with_body(document, kind);
-        self.ask(&ask).await.map_err(or_unknown_route)?.json()
+        bundle: Option<ContentDigest>,
+    ) -> Result<ScheduleChange, ClientError> {
+        let ask = Ask::change(Method::PUT, naming(&path(Operation::PutSchedule, &[id]), bundle));
+        self.ask(&ask.with_body(document, kind)).await.map_err(or_unknown_route)?.json()
     }
 
     /// Lists schedules by id. The state filter is `active` or `paused`.
-    pub async fn schedules(&self, page: &Page) -> Result<SchedulePage, ClientError> {
+    pub async fn list_schedules(&self, page: &Page) -> Result<ScheduleList, ClientError> {
         self.read(paged(page, Operation::ListSchedules.path())).await.map_err(or_unknown_route)
     }
 
     /// Returns a schedule with its graph, its recent runs and the runs that block the next one.
-    pub async fn schedule_report(&self, id: &str) -> Result<ScheduleReport, ClientError> {
-        // The fields beside the details. They are decoded separately, because serde cannot flatten the raw JSON of the graph.
-        #[derive(serde::Deserialize)]
-        struct Rest {
-            #[serde(default)]
-            blocked_by: Vec<BlockerView>,
-            bundle: Option<String>,
-        }
-        let answer = self.ask(&Ask::read(path(Operation::ShowSchedule, &[id]))).await.map_err(or_unknown_route)?;
-        let Rest { blocked_by, bundle } = answer.json()?;
-        Ok(ScheduleReport { details: answer.json()?, blocked_by, bundle })
+    pub async fn show_schedule(&self, id: &str) -> Result<Schedule, ClientError> {
+        self.read(path(Operation::ShowSchedule, &[id])).await.map_err(or_unknown_route)
     }
 
-    /// Stops scheduled runs and drops queued ones. Graphs that have started continue.
-    pub async fn pause_schedule(&self, id: &str) -> Result<ScheduleView, ClientError> {
-        self.post(path(Operation::PauseSchedule, &[id]), &json!({})).await.map_err(or_unknown_route)
-    }
-
-    /// Resumes a paused schedule. Runs that were due during the pause do not start.
-    pub async fn resume_schedule(&self, id: &str) -> Result<ScheduleView, ClientError> {
-        self.post(path(Operation::ResumeSchedule, &[id]), &json!({})).await.map_err(or_unknown_route)
+    /// Pauses or resumes a schedule. A pause drops the queued runs, and graphs that have started continue. Runs that
+    /// were due during a pause do not start afterwards.
+    pub async fn set_schedule_paused(&self, id: &str, paused: bool) -> Result<Schedule, ClientError> {
+        let operation = if paused { Operation::PauseSchedule } else { Operation::ResumeSchedule };
+        self.post(path(operation, &[id]), &json!({})).await.map_err(or_unknown_route)
     }
 
     /// Runs a schedule's graph now. Choose `request_id` at random, and use it again after an unknown outcome.

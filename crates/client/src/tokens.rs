@@ -1,8 +1,8 @@
-//! Requests for tokens, forager revocation and graph details.
+//! Requests for tokens and forager revocation.
 
 use antfarm_api::Operation;
 use antfarm_api::requests::TokenRequest;
-use antfarm_api::views::{GraphDetails, GraphReport, RevokedForager, RevokedForagerList, TokenList, TokenView};
+use antfarm_api::views::{RevokedForager, RevokedForagerList, TokenList, TokenView};
 use antfarm_model::{Span, TokenHash, TokenRole};
 use serde_json::json;
 
@@ -56,16 +56,6 @@ impl Client {
             Err(error) if error.is_not_found() => Ok(Vec::new()),
             Err(error) => Err(error),
         }
-    }
-
-    /// Like [`graph`](Self::graph), with the name of the token that submitted it.
-    pub async fn graph_details(&self, id: &str) -> Result<GraphDetails, ClientError> {
-        self.read(path(Operation::ShowGraph, &[id])).await
-    }
-
-    /// Like [`graph_details`](Self::graph_details), and also lists the results in which a secret was masked.
-    pub async fn graph_report(&self, id: &str) -> Result<GraphReport, ClientError> {
-        self.read(path(Operation::ShowGraph, &[id])).await
     }
 }
 

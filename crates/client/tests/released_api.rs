@@ -1,4 +1,6 @@
-//! Code written against release 0.1.0. Do not edit it to make a change compile.
+//! Code written against releases 0.1.0 and 0.2.0. Do not edit it to make a change compile.
+
+#![expect(deprecated, reason = "released programs use released names")]
 
 use std::fmt::Debug;
 use std::time::Duration;
@@ -129,6 +131,59 @@ async fn calls(env: Env, net: Net, manifest: &ManifestDocument, submitted: Submi
     let (None | Some(Seen::Gap | Seen::Event(WatchedEvent { .. }))) = watch.next().await?;
     returns::<GraphView>(watch.ended());
     Ok(())
+}
+
+released! {
+    NodeDetails [PartialEq, Serialize] { node: NodeView, requirements: Requirements }
+    NodeReport [PartialEq, Serialize] { details: NodeDetails, stored: StoredFiles, flow: NodeFlow,
+        resources: NodeResources }
+    NodeFlow [Eq, Default, Json] { sub_graph: Option<SubGraphView> }
+    SubGraphView [Eq, Json] { started: u32, failure: Option<TroubleView> }
+    GraphDetails [PartialEq, Json] { graph: GraphView, submitted_by: Option<String>, run: u32,
+        max_parallel: Option<u32> }
+    GraphReport [PartialEq, Json] { details: GraphDetails, archived: bool, flow: GraphFlow }
+    GraphFlow [Eq, Default, Json] { tolerated_failures: Vec<TroubleView> }
+    RetriedGraph [PartialEq, Json] { graph: GraphView, run: u32, new: bool }
+    ForagerStatus [Eq, Json] { details: ForagerDetails, version: Option<String> }
+    ClusterDetails [Eq, Json] { status: ClusterStatus, redundancy: Option<Redundancy> }
+    ScheduleReport [PartialEq, Serialize] { details: ScheduleDetails, blocked_by: Vec<BlockerView>,
+        bundle: Option<String> }
+    AppliedSchedule [Eq, Json] { schedule: ScheduleView, created: bool, changed: bool, warnings: Vec<WarningView> }
+}
+
+#[expect(dead_code, reason = "the compiler checks the signatures")]
+fn calls_of_0_2_0(client: &Client, watch: &GraphWatch, digest: antfarm_model::ContentDigest) {
+    use antfarm_client::api::requests::{ApproveRequest, RejectRequest, RetryRequest};
+    let (page, kind) = (Page::first(), "application/json");
+    let _: &GraphFlow = watch.flow();
+    returns::<Submitted>(client.submit_with_bundle("{}", kind, digest));
+    returns::<Submitted>(client.submit_and_wait_briefly("{}", kind));
+    returns::<ListedGraphPage>(client.graphs_with_flow(&page));
+    returns::<GraphPage>(client.archived_graphs(&page, Some("x")));
+    returns::<GraphDetails>(client.graph_details("x"));
+    returns::<GraphReport>(client.graph_report("x"));
+    returns::<GraphView>(client.cancel_with("x", Some(true)));
+    returns::<GraphView>(client.resume_restored("x", None));
+    returns::<RetriedGraph>(client.retry("x", &RetryRequest::default()));
+    returns::<ListedNodePage>(client.nodes_with_flow("x", Some("x"), &page));
+    returns::<NodeDetails>(client.node_details("x", "x"));
+    returns::<NodeReport>(client.node_report("x", "x"));
+    returns::<DecidedNode>(client.approve("x", "x", &ApproveRequest::default()));
+    returns::<DecidedNode>(client.reject("x", "x", &RejectRequest::default()));
+    returns::<ForagerDetailsPage>(client.foragers_with_labels(&page));
+    returns::<ForagerStatusPage>(client.forager_statuses(&page));
+    returns::<ForagerDetails>(client.forager_details("x"));
+    returns::<ForagerStatus>(client.forager_status("x"));
+    returns::<ClusterStatus>(client.cluster_status());
+    returns::<ClusterDetails>(client.cluster_details());
+    returns::<BackupList>(client.backups());
+    returns::<AppliedSchedule>(client.apply_schedule("x", "{}", kind));
+    returns::<AppliedSchedule>(client.apply_schedule_with_bundle("x", "{}", kind, digest));
+    returns::<SchedulePage>(client.schedules(&page));
+    returns::<ScheduleDetails>(client.schedule("x"));
+    returns::<ScheduleReport>(client.schedule_report("x"));
+    returns::<ScheduleView>(client.pause_schedule("x"));
+    returns::<ScheduleView>(client.resume_schedule("x"));
 }
 
 #[test]

@@ -66,7 +66,7 @@ pub(crate) async fn audit(
 /// Waits until a graph has finished, and deletes it. Returns `None` if a linearizable read does not find it.
 async fn final_state(client: &Client, id: &str, session: &Session<'_>) -> anyhow::Result<Option<GraphState>> {
     let state = wait::until(&format!("graph {id} did not finish"), session.plan.recovery, async || {
-        match client.graph(id).await {
+        match client.show_graph(id).await {
             Err(error) if error.is_not_found() => Ok(None),
             Err(error) => Err(error.into()),
             Ok(graph) if graph.finished_at.is_some() => Ok(Some(graph.state())),

@@ -102,7 +102,7 @@ impl Canaries {
 
     pub(crate) async fn check_ready(&self, client: &Client) -> anyhow::Result<()> {
         for spec in &self.specs {
-            let state = client.forager(&spec.name).await.map(|forager| forager.state());
+            let state = client.show_forager(&spec.name).await.map(|forager| forager.state());
             ensure!(
                 state == Ok(ForagerState::Ready),
                 "{} is not ready; its log ends with:{}",

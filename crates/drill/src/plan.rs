@@ -108,7 +108,7 @@ impl Plan {
         if self.has(Scenario::LoseStore) && queens.client.store().await?.url.is_none() {
             return Err(Stop::refused("cannot run lose-store: the cluster has no `[store]`. Nothing was changed"));
         }
-        let voters = queens.cluster.cluster.members.iter().filter(|member| member.voter).count();
+        let voters = queens.cluster.members.iter().filter(|member| member.voter).count();
         match self.drills.iter().find_map(|step| Some((step.name, unmet_requirement(step.name, &healthy, voters)?))) {
             Some((scenario, unmet_requirement)) => {
                 Err(Stop::refused(format!("cannot run {scenario}: {unmet_requirement}. Nothing was changed")))
@@ -132,7 +132,7 @@ async fn check_health_reports(queens: &Queens, healthy: &Healthy, scenario: Scen
 
 async fn check_self_repair(queens: &Queens, healthy: &Healthy) -> anyhow::Result<()> {
     for (queen_index, status) in healthy.queens.iter().enumerate() {
-        if !queens.at(queen_index).cluster_details().await?.redundancy.is_some_and(|it| it.self_repair) {
+        if !queens.at(queen_index).find_cluster().await?.redundancy.is_some_and(|it| it.self_repair) {
             return Err(Stop::refused(format!(
                 "cannot run lose-disk: self-repair is off on queen {}; it needs `[repair]` with `enabled = true` on each \
                  queen, and feature level 3. Nothing was changed",

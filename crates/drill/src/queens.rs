@@ -5,7 +5,7 @@ use std::time::Duration;
 use antfarm_cli_support::console::Console;
 use antfarm_cli_support::exit::Stop;
 use antfarm_cli_support::{Global, connection};
-use antfarm_client::views::{ClusterStatus, DrillStatus, MemberView, Scrubbed};
+use antfarm_client::views::{Cluster, DrillStatus, MemberView, Scrubbed};
 use antfarm_client::{Client, ClientError};
 use antfarm_model::Span;
 use anyhow::Context;
@@ -24,7 +24,7 @@ const SCRUB_TIMEOUT: Span = Span::from_secs(300);
 pub(crate) struct Queens {
     pub(crate) client: Client,
     /// The cluster's status before the drill.
-    pub(crate) cluster: ClusterStatus,
+    pub(crate) cluster: Cluster,
     /// The options with the CA and token for connecting to the queens.
     pub(crate) global: Global,
     /// One client per queen, indexed like `cluster.members`.
@@ -34,8 +34,8 @@ pub(crate) struct Queens {
 impl Queens {
     /// Discovers all queens from the cluster status that `client` returns.
     pub(crate) async fn discover(client: &Client, global: &Global) -> anyhow::Result<Self> {
-        let cluster = client.cluster_status().await?;
-        if cluster.cluster.members.is_empty() {
+        let cluster = client.show_cluster().await?;
+        if cluster.members.is_empty() {
             return Err(Stop::refused("the cluster has not bootstrapped; see `antfarm cluster status`"));
         }
         if cluster.feature_level < 2 {
@@ -44,7 +44,7 @@ impl Queens {
             ));
         }
         let urls: Vec<String> =
-            cluster.cluster.members.iter().map(|member| format!("{}{}", client.scheme(), member.http)).collect();
+            cluster.members.iter().map(|member| format!("{}{}", client.scheme(), member.http)).collect();
         let with_short_timeout = Global { timeout: STATUS_TIMEOUT, ..global.clone() };
         let clients =
             urls.chunks(1).map(|url| connection::client(&with_short_timeout, url)).collect::<anyhow::Result<_>>()?;
@@ -71,7 +71,7 @@ impl Queens {
 
     pub(crate) async fn statuses_within(&self, within: Duration) -> Statuses {
         let statuses = join_all(self.clients.iter().map(|queen| timeout(within, queen.drill_status()))).await;
-        let named = statuses.into_iter().zip(&self.cluster.cluster.members);
+        let named = statuses.into_iter().zip(&self.cluster.members);
         let statuses = named.map(|(status, member)| match status {
             Ok(Ok(status)) => Ok(status),
             Ok(Err(ClientError::Refused(problem))) => Err(format!("the queen at {} refuses: {problem}", member.http)),
@@ -83,7 +83,7 @@ impl Queens {
     /// Makes each queen verify its files. Refuses, with exit status 4, if any remain damaged.
     pub(crate) async fn scrub(&self, console: &Console) -> anyhow::Result<()> {
         let global = Global { timeout: SCRUB_TIMEOUT, ..self.global.clone() };
-        for MemberView { id, http, .. } in &self.cluster.cluster.members {
+        for MemberView { id, http, .. } in &self.cluster.members {
             match connection::client(&global, &[format!("{}{http}", self.client.scheme())])?.scrub().await? {
                 Some(Scrubbed { damage: Some(damage), .. }) => {
                     return Err(Stop::refused(format!("queen {id} is no sound copy: {damage}. No fault was injected")));

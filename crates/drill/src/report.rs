@@ -107,8 +107,8 @@ impl Report {
         Self {
             passed: error.is_none() && drills.iter().all(|drill| drill.passed),
             id: session.id.to_string(),
-            cluster: session.queens.cluster.cluster.cluster_id.clone(),
-            queens: session.queens.cluster.cluster.members.len(),
+            cluster: session.queens.cluster.cluster_id.clone(),
+            queens: session.queens.cluster.members.len(),
             version: env!("CARGO_PKG_VERSION"),
             started_at: started_at.to_string(),
             budget_ms: session.plan.budget.map(millis),

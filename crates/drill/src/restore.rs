@@ -10,7 +10,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use antfarm_cli_support::local_cluster::layout::Layout;
-use antfarm_client::views::BackupView;
+use antfarm_client::views::Backup;
 use antfarm_model::Span;
 use antfarm_report::{format_ms, millis};
 use anyhow::{Context, bail, ensure};
@@ -32,7 +32,7 @@ const RETRY_PAUSE: Duration = Duration::from_millis(250);
 /// The measurements of one restore.
 #[derive(Debug, Clone, Serialize)]
 pub(crate) struct Restored {
-    backup: BackupView,
+    backup: Backup,
     /// From the start of the download until the temporary queen acknowledged a write.
     first_write_ms: f64,
 }
@@ -86,7 +86,7 @@ async fn restore(session: &Session<'_>) -> anyhow::Result<Restored> {
     let write = wait::until("the restored queen accepted no write", session.plan.recovery, async || {
         // The client's own retries would round the time up to their backoff.
         std::net::TcpStream::connect(layout.http(1))?;
-        Ok(client.submit(graph.to_string(), "application/json").await?)
+        Ok(client.submit_graph(graph.to_string(), "application/json").await?)
     });
     let written = tokio::select! {
         written = write => written.map(|_| now().saturating_sub(start)),
@@ -97,9 +97,9 @@ async fn restore(session: &Session<'_>) -> anyhow::Result<Restored> {
 }
 
 /// Saves the cluster's newest backup. The leader reads it from the store, so this host needs no credentials.
-async fn download(session: &Session<'_>, path: &Path) -> anyhow::Result<BackupView> {
+async fn download(session: &Session<'_>, path: &Path) -> anyhow::Result<Backup> {
     let client = &session.queens.client;
-    let list = client.backups().await?;
+    let list = client.list_backups().await?;
     let cause =
         if list.every_ms.is_some() { "see `antfarm cluster backups`" } else { "set backup.every on all queens" };
     let backup = list

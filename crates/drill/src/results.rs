@@ -29,7 +29,7 @@ impl ResultsArgs {
         let has_none = results.runs.is_empty();
         results.runs.truncate(self.limit);
         console.result(&results, || text(&results))?;
-        if has_none && client.cluster_status().await?.feature_level < FEATURE_LEVEL {
+        if has_none && client.show_cluster().await?.feature_level < FEATURE_LEVEL {
             console.info("the cluster keeps drill results from feature level 3; see `antfarm cluster upgrade`");
         } else if has_none {
             console.info("no drill has ended on this cluster; start one with `antfarm drill run`");

@@ -137,7 +137,7 @@ impl RunArgs {
         let mut queens = Queens::discover(client, global).await?;
         let mut healthy = plan.check(&queens).await?;
         let leader = healthy.leader_id();
-        let (name, addresses) = (&queens.cluster.cluster.cluster_id, queens.client.servers().join(", "));
+        let (name, addresses) = (&queens.cluster.cluster_id, queens.client.servers().join(", "));
         if self.show_plan(plan, &format!("cluster {name} at {addresses} (leader: queen {leader})"), console)? {
             return Ok(Exit::Done);
         }

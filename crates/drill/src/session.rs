@@ -64,7 +64,7 @@ impl<'a> Session<'a> {
         }
         let env = Env::new(SystemEnvironment::current());
         let (id, started_at) = (DrillId(env.random()), WallTime(env.wall_ms()));
-        let epoch_base = queens.client.cluster_status().await?.restore_base.unwrap_or(0);
+        let epoch_base = queens.client.show_cluster().await?.restore_base.unwrap_or(0);
         let canaries = Canaries::prepare(id, queens, epoch_base)?;
         queens.client.start_drill(id, &plan.summary()).await?;
         let (monitor, stop) = (Monitor::new(healthy), watch::Sender::default());
@@ -193,7 +193,7 @@ impl<'a> Session<'a> {
         // canaries.
         wait::until("the canaries were not removed", within, async || {
             sleep(Duration::from_millis(100)).await;
-            let drill = client.end_drill(self.id, state).await;
+            let drill = client.report_drill(self.id, state, Vec::new()).await;
             ensure!(matches!(drill, Err(ClientError::Refused(_))) || !drill?.has_canaries, "some still exist");
             Ok(())
         })

@@ -85,7 +85,7 @@ impl<'a> Trial<'a> {
             (format!("hold-{number}"), node)
         });
         let graph = json!({"id": hold_id(&name), "nodes": nodes.collect::<Map<_, _>>()});
-        queens.client.submit(graph.to_string(), "application/json").await?;
+        queens.client.submit_graph(graph.to_string(), "application/json").await?;
         wait::until("the canaries did not start", plan.recovery, async || {
             let started = Ledger::read(&canaries.file(&name, "ledger"))?.starts().count();
             ensure!(started >= FORAGERS, "see `antfarm node explain {}/hold-1`", hold_id(&name));

@@ -38,7 +38,7 @@ impl Writer {
             for number in 0.. {
                 let (document, sent) = (graph(number), now());
                 logger.send_modify(|log| log.pending_since = Some(sent));
-                while let Err(error) = client.submit(document.clone(), "application/json").await {
+                while let Err(error) = client.submit_graph(document.clone(), "application/json").await {
                     logger.send_modify(|log| log.error = Some(error.to_string()));
                     sleep(RETRY_PAUSE).await;
                 }

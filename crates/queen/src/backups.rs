@@ -1,6 +1,7 @@
 //! When the next automatic backup is due, and the list of those in a store. The leader's task takes them.
 
-use antfarm_api::views::{BackupView, StoredBackup};
+use antfarm_api::view;
+use antfarm_api::views::Backup;
 use antfarm_model::{Span, WallTime};
 use antfarm_scheduler::State;
 use antfarm_store::{Store, StoreError};
@@ -29,13 +30,13 @@ pub(crate) fn newest_age(state: &State, now: WallTime) -> Option<Span> {
 
 /// Lists the verified backups in a store, newest first within each cluster. The cluster with the newest comes first.
 #[doc(hidden)]
-pub fn list_backups(store: &Store, now: WallTime) -> BoxFuture<'_, Result<Vec<StoredBackup>, StoreError>> {
+pub fn list_backups(store: &Store, now: WallTime) -> BoxFuture<'_, Result<Vec<Backup>, StoreError>> {
     Box::pin(async move {
         let views = stream::iter(store.verified_backups().await?.into_iter().rev()).map(|(id, bytes)| async move {
             let receipt = store.receipt(id).await?;
             let confirmed = receipt.as_ref().is_some_and(|it| it.confirmed);
             let receipt = receipt.as_ref().map(|it| &it.contents);
-            let backup = BackupView {
+            let backup = view!(Backup {
                 url: store.backup_url(id),
                 cluster_uid: id.namespace.to_string(),
                 index: id.index.0,
@@ -46,13 +47,13 @@ pub fn list_backups(store: &Store, now: WallTime) -> BoxFuture<'_, Result<Vec<St
                 graphs: receipt.map(|it| it.graphs),
                 open_graphs: receipt.map(|it| it.open_graphs),
                 foragers: receipt.and_then(|it| it.foragers),
-            };
-            Ok::<_, StoreError>(StoredBackup { backup, confirmed })
+                confirmed,
+            });
+            Ok::<_, StoreError>(backup)
         });
-        let views: Vec<StoredBackup> = views.buffered(CONCURRENT_READS).try_collect().await?;
-        let mut clusters: Vec<_> =
-            views.chunk_by(|one, next| one.backup.cluster_uid == next.backup.cluster_uid).collect();
-        clusters.sort_by_key(|backups| backups[0].backup.age_ms.unwrap_or(u64::MAX));
+        let views: Vec<Backup> = views.buffered(CONCURRENT_READS).try_collect().await?;
+        let mut clusters: Vec<_> = views.chunk_by(|one, next| one.cluster_uid == next.cluster_uid).collect();
+        clusters.sort_by_key(|backups| backups[0].age_ms.unwrap_or(u64::MAX));
         Ok(clusters.concat())
     })
 }

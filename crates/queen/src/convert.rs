@@ -2,7 +2,8 @@
 
 use std::fmt::Write as _;
 
-use antfarm_api::views::{CountsView, GraphView};
+use antfarm_api::view;
+use antfarm_api::views::{CountsView, Graph};
 use antfarm_model::Name;
 use antfarm_scheduler::{GraphRecord, GraphSummary, InstanceState};
 
@@ -103,16 +104,16 @@ pub(crate) fn usage_summary(totals: &antfarm_scheduler::UsageTotals) -> antfarm_
 }
 
 /// Builds a graph's view without the `troubles` list of failed instances, and so without scanning its instances.
-pub(crate) fn graph_view(graph: &GraphRecord) -> GraphView {
+pub(crate) fn graph_view(graph: &GraphRecord) -> Graph {
     summary_view(&graph.shape().graph().id, &graph.summary())
 }
 
-pub(crate) fn summary_view(id: &Name, graph: &GraphSummary) -> GraphView {
+pub(crate) fn summary_view(id: &Name, graph: &GraphSummary) -> Graph {
     let (counts, mut nodes) = (graph.counts, CountsView::default());
     for state in InstanceState::ALL {
         nodes.count(state.to_api(), counts.of(state));
     }
-    GraphView {
+    view!(Graph {
         id: id.to_string(),
         state: graph.state.to_api().into(),
         submitted_at: graph.submitted_at.to_string(),
@@ -122,7 +123,5 @@ pub(crate) fn summary_view(id: &Name, graph: &GraphSummary) -> GraphView {
         digest: hex(&graph.digest),
         on_failure: graph.on_failure.to_api().into(),
         on_deadline: graph.on_deadline.to_api().into(),
-        troubles: Vec::new(),
-        warnings: Vec::new(),
-    }
+    })
 }

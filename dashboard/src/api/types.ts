@@ -5,6 +5,6 @@ import type { components } from "./schema";
 export type Schemas = components["schemas"];
 export type Counts = Schemas["Counts"];
 export type InstanceState = Schemas["InstanceState"];
-export type Overview = Schemas["OverviewDetails"];
+export type Overview = Schemas["Overview"];
 export type Problem = Schemas["Problem"];
 export type TokenRole = Schemas["TokenRole"];

@@ -53,7 +53,7 @@ export function isFailure(state: string): boolean {
 }
 
 /** Whether a graph has failures, and tolerates all of them. */
-export function toleratesAll({ nodes, flow }: Schemas["ListedGraph"]): boolean {
+export function toleratesAll({ nodes, flow }: Schemas["Graph"]): boolean {
   const { tolerated = 0, failed_parents = 0 } = flow ?? {};
   return tolerated > 0 && nodes.failed + nodes.expired === tolerated + failed_parents;
 }

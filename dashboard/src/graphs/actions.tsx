@@ -7,7 +7,7 @@ import type { Schemas } from "../api/types";
 import { Action } from "../components/action";
 import { plural } from "../format";
 
-type Graph = Schemas["GraphReport"];
+type Graph = Schemas["Graph"];
 
 export function GraphActions({ graph }: { graph: Graph }): JSX.Element {
   const { id, state, finished_at } = graph;

@@ -26,7 +26,7 @@ const [RUNNING_MS, FINISHED_MS] = [1_000, 60_000];
 
 export function Graph({ id }: { id: string }): JSX.Element {
   const [isArchived, setArchived] = useState(false);
-  const load = async (): Promise<Schemas["GraphReport"]> => {
+  const load = async (): Promise<Schemas["Graph"]> => {
     const graph = await call(api.GET("/v1/graphs/{id}", { params: { path: { id } } }));
     setArchived(graph.archived === true);
     // The views must request this graph, even if a later one has the same id. Its bundle is gone.
@@ -55,7 +55,7 @@ export function Graph({ id }: { id: string }): JSX.Element {
   );
 }
 
-function Views({ graph }: { graph: Schemas["GraphReport"] }): JSX.Element {
+function Views({ graph }: { graph: Schemas["Graph"] }): JSX.Element {
   const { id } = graph;
   const { node, parent, group: selected, view: wanted = "" } = route.value.query;
   const view = Object.hasOwn(VIEWS, wanted) ? wanted : "picture";

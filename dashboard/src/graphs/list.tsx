@@ -33,8 +33,8 @@ export function Elapsed({ graph: { submitted_at, finished_at } }: { graph: Schem
 
 export function Graphs({ archived = false }: { archived?: boolean }): JSX.Element {
   const { search, state, after } = route.value.query;
-  const load = async (): Promise<Schemas["ListedGraphPage"]> => {
-    const page: Schemas["ListedGraphPage"] = { graphs: [], next: after };
+  const load = async (): Promise<Schemas["GraphPage"]> => {
+    const page: Schemas["GraphPage"] = { graphs: [], next: after };
     for (let requests = 0; requests < MAX_REQUESTS; requests++) {
       const limit = PAGE_SIZE - page.graphs.length;
       const query = {
@@ -128,7 +128,7 @@ export function Search({ label }: { label: string }): JSX.Element {
   );
 }
 
-function Row({ graph, archived }: { graph: Schemas["ListedGraph"]; archived: boolean }): JSX.Element {
+function Row({ graph, archived }: { graph: Schemas["Graph"]; archived: boolean }): JSX.Element {
   const { id, state } = graph;
   const nodes = refine(graph.nodes, {
     tolerated: state === "succeeded" || toleratesAll(graph),

@@ -52,7 +52,7 @@ export function Nodes({ id, everyMs, revision }: { id: string; everyMs: number; 
   );
 }
 
-function details({ instances, reason, forager, flow = {} }: Schemas["ListedNode"]): string {
+function details({ instances, reason, forager, flow = {} }: Schemas["Node"]): string {
   const { approval, condition, description, optional, tolerated } = flow;
   if (instances) return describe(refine(instances, { tolerated: tolerated ?? optional }));
   if (reason) return gist(reason);

@@ -13,7 +13,7 @@ export function SubGraph({
   node,
   of: { started, failure },
 }: {
-  node: Schemas["NodeReport"];
+  node: Schemas["Node"];
   of: Schemas["SubGraphView"];
 }): JSX.Element {
   return (

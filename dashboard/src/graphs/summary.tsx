@@ -9,7 +9,7 @@ import { link, linkWith, nodeLink } from "../router";
 import { Elapsed } from "./list";
 import { Trouble } from "./trouble";
 
-export function Summary({ graph }: { graph: Schemas["GraphReport"] }): JSX.Element {
+export function Summary({ graph }: { graph: Schemas["Graph"] }): JSX.Element {
   const { nodes, troubles = [], run = 1, submitted_by, max_parallel, masked_results } = graph;
   const { children, tolerated = 0, tolerated_failures = [], approvals = 0, pending_approvals = [] } = graph.flow ?? {};
   return (
@@ -63,7 +63,7 @@ export function Summary({ graph }: { graph: Schemas["GraphReport"] }): JSX.Eleme
   );
 }
 
-function Cleanup({ graph: { state, flow = {} } }: { graph: Schemas["GraphReport"] }): JSX.Element | null {
+function Cleanup({ graph: { state, flow = {} } }: { graph: Schemas["Graph"] }): JSX.Element | null {
   const left = plural(flow.cleanup_left ?? 0, "instance");
   if (flow.cleaning_up) {
     return (

@@ -15,8 +15,8 @@ export function Approval({
   node,
   approval: { prompt, tokens, pending, answer },
 }: {
-  graph: Schemas["GraphReport"];
-  node: Schemas["NodeReport"];
+  graph: Schemas["Graph"];
+  node: Schemas["Node"];
   approval: Schemas["ApprovalView"];
 }): JSX.Element {
   const isOpen = node.state === "waiting" && !answer && ["running", "paused"].includes(graph.state);

@@ -20,7 +20,7 @@ export function Decide({
   attempt: { fence, forager, state },
   isStopped,
 }: {
-  node: Schemas["NodeDetails"];
+  node: Schemas["Node"];
   attempt: Schemas["Attempt"];
   isStopped: boolean;
 }): JSX.Element {

@@ -23,8 +23,8 @@ import { Log } from "./log";
 import { Instances } from "./members";
 import { Panel } from "./panel";
 
-type Node = Schemas["NodeReport"];
-type Graph = Schemas["GraphReport"];
+type Node = Schemas["Node"];
+type Graph = Schemas["Graph"];
 
 const MAX_NEEDS = 10;
 const FINAL = ["succeeded", "failed", "expired", "cancelled", "skipped"];

@@ -103,8 +103,8 @@ impl Subject for Queens {
             let graph =
                 json!({"id": id, "nodes": {"n": {"tool": "echo", "args": "x".repeat(JOB_BYTES), "pin": forager}}});
             let complete = async {
-                client.submit(graph.to_string(), "application/json").await?;
-                while client.graph(&id).await?.state != "succeeded" {
+                client.submit_graph(graph.to_string(), "application/json").await?;
+                while client.show_graph(&id).await?.state != "succeeded" {
                     sleep(Duration::from_millis(10)).await;
                 }
                 anyhow::Ok(())

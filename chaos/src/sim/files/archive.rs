@@ -101,7 +101,7 @@ async fn disturb_next_batch(harness: &Harness, files: &Files, random: &mut Rando
 async fn check(client: &Client, before: &BTreeMap<String, Option<[String; 2]>>) -> anyhow::Result<()> {
     let (mut page, mut listed) = (Page::first(), Vec::new());
     loop {
-        let list = client.archived_graphs(&page, None).await?;
+        let list = client.list_archived_graphs(&page, None).await?;
         listed.extend(list.graphs.iter().map(|graph| format!("{}@{}", graph.id, graph.number)));
         page.after = list.next;
         if page.after.is_none() {

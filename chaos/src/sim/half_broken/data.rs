@@ -45,7 +45,7 @@ pub(crate) fn run_diverged(seed: u64) -> Result<(), Violation> {
     let result = run_script(&plan(seed, &[]), async |harness, plan, _| {
         let mut cluster = Cluster::start(harness, plan).await?;
         let graph = json!({"id": "pay", "nodes": {"n": {"tool": "echo", "args": "pay-1000"}}});
-        cluster.client.submit(graph.to_string(), "application/json").await?;
+        cluster.client.submit_graph(graph.to_string(), "application/json").await?;
         cluster.work_for(Duration::from_secs(1)).await?;
         let victim = cluster.queen(false)?;
         victim.kill();
@@ -90,7 +90,7 @@ mod tests {
             let leader = harness.client(&[cluster.queen(true)?.host.0], TIMEOUT);
             let confirmed_after = async |seconds| {
                 sleep(Duration::from_secs(seconds)).await;
-                let list = leader.stored_backups().await?;
+                let list = leader.list_backups().await?;
                 anyhow::Ok(list.backups.iter().map(|backup| backup.confirmed).collect::<Vec<_>>())
             };
             let healthy = confirmed_after(10).await?;

@@ -124,7 +124,7 @@ impl<'a> Cluster<'a> {
         let client = harness.client(&harness.queen_ids(), CLIENT_TIMEOUT);
         let node = |forager: &str| json!({"tool": "endless", "retries": 0, "pin": forager});
         let graph = json!({"id": "guarded", "nodes": {"a": node("forager-1"), "b": node("forager-2")}});
-        client.submit(graph.to_string(), "application/json").await?;
+        client.submit_graph(graph.to_string(), "application/json").await?;
         sleep(Duration::from_millis(3_000 + Random::new(plan.seed).below(1_000))).await;
         Ok(Self { harness, client, submitted: 0 })
     }
@@ -146,7 +146,7 @@ impl<'a> Cluster<'a> {
             let (id, forager) = (format!("task-{}", self.submitted), format!("forager-{}", 1 + self.submitted % 2));
             let graph = json!({"id": id, "nodes": {"n": {"tool": "echo", "args": "x".repeat(2_000), "pin": forager}}});
             let complete = async {
-                while self.client.submit(graph.to_string(), "application/json").await.is_err() {}
+                while self.client.submit_graph(graph.to_string(), "application/json").await.is_err() {}
                 while !self.read(&format!("/v1/graphs/{id}")).await.is_ok_and(|graph| graph["state"] == "succeeded") {
                     sleep(Duration::from_millis(50)).await;
                 }

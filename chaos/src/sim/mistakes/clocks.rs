@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use antfarm_client::views::ToolDefinition;
 use antfarm_model::{CostClass, Manifest, Name};
 use anyhow::{Context as _, ensure};
 use tokio::time::sleep;
@@ -40,7 +41,7 @@ pub(super) async fn run(harness: &Harness, plan: &Plan, records: &mut RecordWrit
 async fn check_time(harness: &Harness, error_ms: i64) -> anyhow::Result<()> {
     // Send a write, because each log entry updates the state's time from the leader's clocks.
     let manifest = Manifest::new(Name::new("stamp")?, CostClass::Io);
-    harness.client(&harness.queen_ids(), TIMEOUT).put_tool(&(&manifest).into()).await?;
+    harness.client(&harness.queen_ids(), TIMEOUT).define_tool(&ToolDefinition::new(&manifest, None)).await?;
     let leader = harness.queens().iter().find(|queen| queen.leads());
     let clocks =
         leader.and_then(|leader| leader.with_queen(|queen, _| queen.read(|state| (state.wall(), state.elapsed()))));

@@ -62,20 +62,21 @@ impl<'a> Calls<'a> {
         }
         for id in ["approved", "rejected"].into_iter().filter(|_| level >= FeatureLevel::V3) {
             let graph = json!({"id": id, "nodes": {"n": {"approval": {"prompt": "Continue?"}}}});
-            direct.submit(graph.to_string(), JSON).await?;
+            direct.submit_graph(graph.to_string(), JSON).await?;
         }
         let lost = &harness.foragers()[1];
         let graph = json!({"id": "decided", "nodes": {"n": {"tool": "endless", "pin": lost.name}}});
-        direct.submit(graph.to_string(), JSON).await?;
+        direct.submit_graph(graph.to_string(), JSON).await?;
         let deadline = Instant::now() + READ_TIMEOUT;
         for state in ["running", "needs_decision"] {
-            while direct.node("decided", "n").await?.state != state {
+            while direct.show_node("decided", "n").await?.state != state {
                 anyhow::ensure!(Instant::now() < deadline, "the node to decide never became {state}");
                 sleep(Duration::from_millis(100)).await;
             }
             lost.cut_power();
         }
-        let fence = direct.attempts("decided", "n").await?.attempts.last().context("the node has no attempt")?.fence;
+        let fence =
+            direct.list_attempts("decided", "n").await?.attempts.last().context("the node has no attempt")?.fence;
         harness.files.iter().for_each(|files| files.store.insert(&format!("{INHERITED}/graphs/1/logs/0-0-1")));
         let markers = Arc::default();
         harness.clients.spawn(Box::pin(watch_markers(harness.clone(), Arc::clone(&markers))));

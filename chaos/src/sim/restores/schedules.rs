@@ -33,9 +33,9 @@ pub(super) async fn apply(harness: &Harness, plan: &Plan, records: &mut RecordWr
     let document = json!({"every": "1s", "overlap": "allow", "catch_up": "all", "graph": graph});
     for id in [PAUSED, ACTIVE] {
         records.write(What::Template { graph: GraphSpec::new(id.into(), vec![NodeSpec::new("pay", Tool::Pay, &[])]) });
-        client.apply_schedule(id, document.to_string(), "application/json").await?;
+        client.put_schedule(id, document.to_string(), "application/json", None).await?;
     }
-    client.pause_schedule(PAUSED).await?;
+    client.set_schedule_paused(PAUSED, true).await?;
     Ok(())
 }
 
@@ -47,11 +47,11 @@ pub(super) async fn resume(client: &Client, plan: &Plan) -> anyhow::Result<()> {
     // Wait until every queen's clock has passed all scheduled times that the previous cluster ran.
     sleep(Duration::from_millis(2 * plan.skew_ms)).await;
     for (id, by_restore) in [(ACTIVE, true), (PAUSED, false)] {
-        let schedule = client.schedule(id).await?.schedule;
+        let schedule = client.show_schedule(id).await?;
         ensure!(schedule.paused && schedule.paused_by_restore == by_restore, "after a restore: {schedule:?}");
         ensure!(schedule.queued == 0, "a restore has left runs queued: {schedule:?}");
     }
-    client.resume_schedule(ACTIVE).await?;
+    client.set_schedule_paused(ACTIVE, false).await?;
     Ok(())
 }
 
@@ -59,7 +59,7 @@ pub(super) async fn resume(client: &Client, plan: &Plan) -> anyhow::Result<()> {
 pub(super) async fn stop(harness: &Harness, plan: &Plan) -> anyhow::Result<()> {
     let client = harness.client(&harness.queen_ids(), RESTORE_TIMEOUT);
     if exists(&client, plan).await? {
-        client.pause_schedule(ACTIVE).await?;
+        client.set_schedule_paused(ACTIVE, true).await?;
     }
     Ok(())
 }
@@ -69,7 +69,7 @@ async fn exists(client: &Client, plan: &Plan) -> Result<bool, ClientError> {
     if !plan.has(Feature::Schedules) {
         return Ok(false);
     }
-    match client.schedule(ACTIVE).await {
+    match client.show_schedule(ACTIVE).await {
         Err(ClientError::Refused(problem)) if problem.status == 404 => Ok(false),
         found => found.map(|_| true),
     }

@@ -40,7 +40,7 @@ impl<S: OperatorContext> WorkflowOperator<S> {
         if pauses {
             self.hesitate().await;
             self.has_paused = true;
-            let _ = self.client.pause(&self.graph).await;
+            let _ = self.client.pause_graph(&self.graph).await;
             self.hesitate().await;
         }
         while self.random.percent(15) {
@@ -55,7 +55,7 @@ impl<S: OperatorContext> WorkflowOperator<S> {
 
     /// Resumes the graph, and returns whether the outcome is known.
     pub(super) async fn resume(&self) -> bool {
-        match self.client.resume_restored(&self.graph, Some(Deadlines::Expire)).await {
+        match self.client.resume_graph(&self.graph, Some(Deadlines::Expire)).await {
             Err(ClientError::Refused(problem)) => problem.status < 500,
             outcome => outcome.is_ok(),
         }

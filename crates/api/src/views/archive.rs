@@ -60,6 +60,6 @@ pub struct NodeDuration {
     /// From the earliest start to the latest end of its instances' last attempts; null if it is unfinished or never ran.
     pub duration_ms: Option<u64>,
     /// Whether the node is optional and has an instance that failed or expired; omitted if false.
-    #[serde(default, skip_serializing_if = "super::flow::is_default")]
+    #[serde(default, skip_serializing_if = "super::is_default")]
     pub tolerated: bool,
 }

@@ -6,9 +6,10 @@ use super::OutputsView;
 use crate::{AttemptState, Verdict};
 
 /// One attempt to run an instance.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = Attempt))]
-pub struct AttemptView {
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[non_exhaustive]
+pub struct Attempt {
     /// The fencing token.
     pub fence: u64,
     /// The epoch of the leader that assigned the attempt.
@@ -31,9 +32,12 @@ pub struct AttemptView {
     /// The decision that resolved an unknown outcome.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub decided: Option<DecidedView>,
+    /// The instance's outputs, if this attempt's result committed them.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub outputs: Option<OutputsView>,
 }
 
-impl AttemptView {
+impl Attempt {
     /// Whether the attempt succeeded and a secret was masked in its result.
     pub fn is_masked(&self) -> bool {
         self.manner.as_deref() == Some("masked")
@@ -68,34 +72,12 @@ impl DecidedView {
 }
 
 /// The attempts of an instance.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
-pub struct AttemptPage {
-    /// Retained attempts, oldest first.
-    pub attempts: Vec<AttemptView>,
-    /// Counts of earlier attempts that are no longer retained.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub older: Vec<OlderView>,
-}
-
-/// An attempt with the files that it stored.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
-pub struct AttemptReport {
-    /// The attempt.
-    #[serde(flatten)]
-    pub attempt: AttemptView,
-    /// The instance's outputs, if this attempt's result committed them.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub outputs: Option<OutputsView>,
-}
-
-/// An [`AttemptPage`] with the files of each attempt.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
-pub struct AttemptReportPage {
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = AttemptPage))]
+#[non_exhaustive]
+pub struct AttemptList {
     /// Retained attempts, oldest first.
-    pub attempts: Vec<AttemptReport>,
+    pub attempts: Vec<Attempt>,
     /// Counts of earlier attempts that are no longer retained.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub older: Vec<OlderView>,

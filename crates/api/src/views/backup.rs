@@ -3,9 +3,10 @@
 use serde::{Deserialize, Serialize};
 
 /// The settings for automatic backups, and the verified backups of all clusters in their store.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema), schema(as = BackupList))]
-pub struct StoredBackups {
+#[non_exhaustive]
+pub struct Backups {
     /// Where backups are kept; null if the leader has no store for them.
     pub url: Option<String>,
     /// The leader's `backup.every`; null if it takes no backups.
@@ -17,49 +18,21 @@ pub struct StoredBackups {
     /// Why the leader's latest try to take or delete a backup failed; null if it succeeded.
     pub error: Option<String>,
     /// The backups, by cluster and newest first.
-    pub backups: Vec<StoredBackup>,
+    pub backups: Vec<Backup>,
 }
 
-/// A backup that was read back and loaded.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
-pub struct StoredBackup {
-    /// Where it is and what it contains.
-    #[serde(flatten)]
-    pub backup: BackupView,
-    /// Whether a second queen had the same digest of the state.
-    #[serde(default)]
-    pub confirmed: bool,
-}
-
-/// [`StoredBackups`] without the confirmations.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct BackupList {
-    /// Where backups are kept; null if the leader has no store for them.
-    pub url: Option<String>,
-    /// The leader's `backup.every`; null if it takes no backups.
-    pub every_ms: Option<u64>,
-    /// The leader's `backup.keep`.
-    pub keep: u32,
-    /// This cluster's unique id.
-    pub cluster_uid: Option<String>,
-    /// Why the leader's latest try to take or delete a backup failed; null if it succeeded.
-    pub error: Option<String>,
-    /// The backups, by cluster and newest first.
-    pub backups: Vec<BackupView>,
-}
-
-impl BackupList {
+impl Backups {
     /// The newest backup of this cluster.
-    pub fn newest(&self) -> Option<&BackupView> {
+    pub fn newest(&self) -> Option<&Backup> {
         self.backups.iter().find(|backup| Some(&backup.cluster_uid) == self.cluster_uid.as_ref())
     }
 }
 
 /// A backup that was read back and loaded. The nullable fields are null if its receipt is damaged.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = Backup))]
-pub struct BackupView {
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[non_exhaustive]
+pub struct Backup {
     /// The URL for `antfarm cluster restore`.
     pub url: String,
     /// The unique id of the cluster that took it.
@@ -80,9 +53,12 @@ pub struct BackupView {
     pub open_graphs: Option<u64>,
     /// The number of registered foragers. A cluster that started empty by accident has none, because they refuse it.
     pub foragers: Option<u64>,
+    /// Whether a second queen had the same digest of the state.
+    #[serde(default)]
+    pub confirmed: bool,
 }
 
-impl BackupView {
+impl Backup {
     /// Whether its cluster had no foragers, although another cluster of the same name in `all` had some.
     pub fn looks_accidental(&self, all: &[Self]) -> bool {
         let served = || all.iter().filter(|other| other.cluster_id == self.cluster_id && other.foragers > Some(0));

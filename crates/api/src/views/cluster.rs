@@ -4,53 +4,14 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use super::{Alarm, ByClass, Checkpoint, Resources};
+use super::{Alarm, ByClass, Checkpoint, Redundancy, Resources};
 use crate::Role;
 
 /// Cluster status as seen by the responding queen.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema))]
-pub struct ClusterStatus {
-    /// The members and the replication progress.
-    #[serde(flatten)]
-    pub cluster: ClusterView,
-    /// The cluster's unique id; null at feature level 1. The cluster's name is in `cluster_id`.
-    #[serde(default)]
-    pub cluster_uid: Option<String>,
-    /// The number from which epochs and fences continue after the latest restore or recovery; all later ones are
-    /// greater. Null if the cluster was never restored or recovered.
-    #[serde(default)]
-    pub restore_base: Option<u64>,
-    /// The cluster's feature level.
-    #[serde(default = "first_level")]
-    pub feature_level: u16,
-    /// The version of each reachable member. Empty if the responding queen runs 0.1.0.
-    #[serde(default)]
-    pub versions: Vec<MemberVersion>,
-    /// The alarms of the responding queen and of all members that it reaches.
-    #[serde(default)]
-    pub alarms: Vec<Alarm>,
-    /// The cluster-wide settings in force, by configuration key.
-    #[serde(default)]
-    pub settings: BTreeMap<String, String>,
-}
-
-/// The build that a member runs.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
-pub struct MemberVersion {
-    /// The member id.
-    pub id: u64,
-    /// The member's Antfarm version.
-    pub version: String,
-    /// The highest feature level that the member supports.
-    pub max_feature_level: u16,
-}
-
-/// The members and replication progress of a cluster.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = Cluster))]
-pub struct ClusterView {
+#[non_exhaustive]
+pub struct Cluster {
     /// The cluster id.
     pub cluster_id: String,
     /// The leader, if one is reachable.
@@ -70,6 +31,40 @@ pub struct ClusterView {
     pub ready: ByClass<u64>,
     /// Number of open attempts.
     pub open_attempts: u64,
+    /// The cluster's unique id; null at feature level 1. The cluster's name is in `cluster_id`.
+    #[serde(default)]
+    pub cluster_uid: Option<String>,
+    /// The number from which epochs and fences continue after the latest restore or recovery; all later ones are
+    /// greater. Null if the cluster was never restored or recovered.
+    #[serde(default)]
+    pub restore_base: Option<u64>,
+    /// The cluster's feature level.
+    #[serde(default = "first_level")]
+    pub feature_level: u16,
+    /// The version of each reachable member. Empty if the responding queen runs 0.1.0.
+    #[serde(default)]
+    pub versions: Vec<MemberVersion>,
+    /// The alarms of the responding queen and of all members that it reaches.
+    #[serde(default)]
+    pub alarms: Vec<Alarm>,
+    /// The cluster-wide settings in force, by configuration key.
+    #[serde(default)]
+    pub settings: BTreeMap<String, String>,
+    /// Absent if the responding queen is older than 0.2.0.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub redundancy: Option<Redundancy>,
+}
+
+/// The build that a member runs.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub struct MemberVersion {
+    /// The member id.
+    pub id: u64,
+    /// The member's Antfarm version.
+    pub version: String,
+    /// The highest feature level that the member supports.
+    pub max_feature_level: u16,
 }
 
 /// A cluster member.
@@ -149,7 +144,7 @@ fn first_version() -> String {
     "0.1.0".to_owned()
 }
 
-fn first_level() -> u16 {
+pub(crate) fn first_level() -> u16 {
     antfarm_model::FeatureLevel::V1.0
 }
 

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::CountsView;
+use super::{CountsView, is_default};
 use crate::{AttemptState, InstanceState};
 
 /// The submitted nodes and edges of a graph, which never change, or those of one sub-graph.
@@ -20,7 +20,7 @@ pub struct Structure {
 }
 
 impl Structure {
-    /// Maximum number of nodes in a [`Structure`] or a [`Progress`].
+    /// Maximum number of nodes in a [`Structure`] or a [`GraphProgress`].
     pub const MAX_NODES: usize = 50_000;
 
     /// Maximum number of edges in a structure.
@@ -40,18 +40,21 @@ pub struct StructureNode {
 }
 
 /// The states of the nodes in a graph's structure.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Progress {
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = Progress))]
+#[non_exhaustive]
+pub struct GraphProgress {
     /// The graph's sequence number.
     pub number: u64,
     /// Consecutive nodes in the same state, in submission order.
-    pub ranges: Vec<StateRange>,
+    pub ranges: Vec<NodeRange>,
 }
 
 /// Consecutive nodes in one state, or one array node.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = RangeState))]
-pub struct StateRange {
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = StateRange))]
+#[non_exhaustive]
+pub struct NodeRange {
     /// The state of the nodes. An array node takes its state from its instances: an active state outranks a failure,
     /// which outranks success.
     pub state: InstanceState,
@@ -60,6 +63,12 @@ pub struct StateRange {
     /// Instance counts, for an array node.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub instances: Option<CountsView>,
+    /// Whether each node has an instance that failed or expired, and is optional or below an optional node.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub tolerated: bool,
+    /// The number of instances of each node that wait for an answer.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub approvals: u32,
 }
 
 /// A graph's retained attempts by forager. Times are milliseconds since the Unix epoch, by the cluster's clock.

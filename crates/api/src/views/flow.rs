@@ -2,14 +2,14 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{GraphView, NodeView, StateRange, TroubleView};
+use super::{Trouble, is_default};
 use crate::PendingKind;
 
 /// A graph's sub-graphs, tolerated failures, approvals and clean-up. Fields that are 0, false or empty are omitted.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = GraphFlow))]
 #[non_exhaustive]
-pub struct GraphFlow {
+pub struct GraphFlowView {
     /// Whether the graph was cancelled and still runs its nodes with `when: always`.
     #[serde(default, skip_serializing_if = "is_default")]
     pub cleaning_up: bool,
@@ -27,7 +27,7 @@ pub struct GraphFlow {
     pub tolerated: u32,
     /// The first five of the `tolerated` instances.
     #[serde(default, skip_serializing_if = "is_default")]
-    pub tolerated_failures: Vec<TroubleView>,
+    pub tolerated_failures: Vec<Trouble>,
     /// The number of instances that failed or expired because a node of their sub-graph did.
     #[serde(default, skip_serializing_if = "is_default")]
     pub failed_parents: u32,
@@ -45,56 +45,12 @@ pub struct GraphFlow {
     pub out_of_memory: Vec<String>,
 }
 
-/// The part of a graph's `flow` that qualifies its instance counts. Fields that are 0 are omitted.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
-#[non_exhaustive]
-pub struct FlowCounts {
-    /// The number of instances that failed or expired in or below an optional node, excluding `failed_parents`.
-    #[serde(default, skip_serializing_if = "is_default")]
-    pub tolerated: u32,
-    /// The number of instances that failed or expired because a node of their sub-graph did.
-    #[serde(default, skip_serializing_if = "is_default")]
-    pub failed_parents: u32,
-    /// The number of approvals that wait for an answer.
-    #[serde(default, skip_serializing_if = "is_default")]
-    pub approvals: u32,
-}
-
-impl From<GraphFlow> for FlowCounts {
-    fn from(GraphFlow { tolerated, failed_parents, approvals, .. }: GraphFlow) -> Self {
-        Self { tolerated, failed_parents, approvals }
-    }
-}
-
-/// A graph in a list.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
-pub struct ListedGraph {
-    /// The graph.
-    #[serde(flatten)]
-    pub graph: GraphView,
-    /// Its tolerated failures and pending approvals; omitted if empty.
-    #[serde(default, skip_serializing_if = "is_default")]
-    pub flow: FlowCounts,
-}
-
-/// One page of current graphs.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
-pub struct ListedGraphPage {
-    /// The graphs on this page.
-    pub graphs: Vec<ListedGraph>,
-    /// The `after` parameter for the next page; null on the last page.
-    pub next: Option<String>,
-}
-
 /// What decides whether and how a node runs. Fields that do not apply are omitted.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = NodeFlow))]
 #[non_exhaustive]
 #[expect(clippy::struct_excessive_bools, reason = "they are independent JSON fields")]
-pub struct NodeFlow {
+pub struct NodeFlowView {
     /// The node's `description`.
     #[serde(default, skip_serializing_if = "is_default")]
     pub description: Option<String>,
@@ -124,7 +80,7 @@ pub struct NodeFlow {
     pub approval: Option<ApprovalView>,
     /// The node's `graph`.
     #[serde(default, skip_serializing_if = "is_default")]
-    pub sub_graph: Option<SubGraphView>,
+    pub sub_graph: Option<SubGraphs>,
 }
 
 /// A node's `if`.
@@ -189,61 +145,15 @@ pub struct AnswerView {
 }
 
 /// The sub-graphs of a node or instance. The node list's `parent` parameter lists their nodes.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
-pub struct SubGraphView {
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = SubGraphView))]
+#[non_exhaustive]
+pub struct SubGraphs {
     /// The number of instances whose sub-graph has started.
     pub started: u32,
     /// The innermost node that failed or expired in the first sub-graph that has one.
     #[serde(default, skip_serializing_if = "is_default")]
-    pub failure: Option<TroubleView>,
-}
-
-/// A node in a list.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
-pub struct ListedNode {
-    /// The node.
-    #[serde(flatten)]
-    pub node: NodeView,
-    /// The node's condition, approval, sub-graph and parent; omitted if empty.
-    #[serde(default, skip_serializing_if = "is_default")]
-    pub flow: NodeFlow,
-}
-
-/// One page of nodes.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = NodePage))]
-pub struct ListedNodePage {
-    /// The nodes on this page.
-    pub nodes: Vec<ListedNode>,
-    /// The `after` parameter for the next page; null on the last page.
-    pub next: Option<String>,
-}
-
-/// The states of the nodes in a graph's structure.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = Progress))]
-pub struct ProgressReport {
-    /// The graph's sequence number.
-    pub number: u64,
-    /// Consecutive nodes in the same state, in submission order.
-    pub ranges: Vec<RangeReport>,
-}
-
-/// Consecutive nodes in one state, with their tolerated failures and pending approvals.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = StateRange))]
-pub struct RangeReport {
-    /// The nodes and their state.
-    #[serde(flatten)]
-    pub range: StateRange,
-    /// Whether each node has an instance that failed or expired, and is optional or below an optional node.
-    #[serde(default, skip_serializing_if = "is_default")]
-    pub tolerated: bool,
-    /// The number of instances of each node that wait for an answer.
-    #[serde(default, skip_serializing_if = "is_default")]
-    pub approvals: u32,
+    pub failure: Option<Trouble>,
 }
 
 /// An instance that waits for an approval or a decision.
@@ -283,8 +193,4 @@ pub struct PendingPage {
     pub approvals: u64,
     /// The number of pending decisions in the cluster, or in the selected graph.
     pub decisions: u64,
-}
-
-pub(super) fn is_default<T: Default + PartialEq>(value: &T) -> bool {
-    *value == T::default()
 }

@@ -8,9 +8,10 @@ use serde::{Deserialize, Serialize};
 use crate::{ForagerState, RejectReason};
 
 /// A registered forager.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = Forager))]
-pub struct ForagerView {
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[non_exhaustive]
+pub struct Forager {
     /// The forager name.
     pub name: String,
     /// The current state.
@@ -51,53 +52,9 @@ pub struct ForagerView {
     /// Open attempts; omitted in lists.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub attempts: Option<Vec<HeldView>>,
-}
-
-impl ForagerView {
-    /// The `state` field as an enum.
-    pub fn state(&self) -> ForagerState {
-        ForagerState::from_name(&self.state)
-    }
-}
-
-/// One page of foragers.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-pub struct ForagerPage {
-    /// The foragers on this page.
-    pub foragers: Vec<ForagerView>,
-    /// The `after` parameter for the next page; null on the last page.
-    pub next: Option<String>,
-}
-
-/// A forager with its labels.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
-pub struct ForagerDetails {
-    /// The forager.
-    #[serde(flatten)]
-    pub forager: ForagerView,
     /// The labels that a node's `requires` is matched against. They are recorded from feature level 2.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub labels: BTreeMap<String, String>,
-}
-
-/// One page of foragers.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-pub struct ForagerDetailsPage {
-    /// The foragers on this page.
-    pub foragers: Vec<ForagerDetails>,
-    /// The `after` parameter for the next page; null on the last page.
-    pub next: Option<String>,
-}
-
-/// A forager with its labels and its version.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
-#[non_exhaustive]
-pub struct ForagerStatus {
-    /// The forager and its labels.
-    #[serde(flatten)]
-    pub details: ForagerDetails,
     /// The forager's version; omitted if it is not connected to the responding queen, or announced none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub version: Option<String>,
@@ -113,6 +70,24 @@ pub struct ForagerStatus {
     /// Whether the forager takes no work because its disk is full; omitted if not. Only the leader reports this.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub disk_full: bool,
+}
+
+impl Forager {
+    /// The `state` field as an enum.
+    pub fn state(&self) -> ForagerState {
+        ForagerState::from_name(&self.state)
+    }
+}
+
+/// One page of foragers.
+#[derive(Debug, Clone, PartialEq, Default, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = ForagerPage))]
+#[non_exhaustive]
+pub struct ForagerList {
+    /// The foragers on this page.
+    pub foragers: Vec<Forager>,
+    /// The `after` parameter for the next page; null on the last page.
+    pub next: Option<String>,
 }
 
 /// A `run` command or Python task that is temporarily not assigned to a forager.
@@ -141,23 +116,6 @@ pub struct ForagerWorkers {
     pub started: u64,
     /// How many of them failed before they read a request.
     pub crashed: u64,
-}
-
-impl ForagerStatus {
-    /// Adds a version to a forager's details.
-    pub fn new(details: ForagerDetails, version: Option<String>) -> Self {
-        Self { details, version, resources: None, workers: None, command_quarantines: Vec::new(), disk_full: false }
-    }
-}
-
-/// One page of foragers.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = ForagerPage))]
-pub struct ForagerStatusPage {
-    /// The foragers on this page.
-    pub foragers: Vec<ForagerStatus>,
-    /// The `after` parameter for the next page; null on the last page.
-    pub next: Option<String>,
 }
 
 /// One value per cost class.

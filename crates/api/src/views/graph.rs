@@ -2,13 +2,17 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::GraphFlow;
+use super::{GraphFlowView, is_default};
 use crate::{GraphState, InstanceState, OnDeadline, OnFailure};
 
 /// A submitted graph.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = Graph))]
-pub struct GraphView {
+///
+/// Only the response to a read of one graph has the fields `submitted_by`, `max_parallel`, `masked_results`, `bundle`
+/// and `archived`, and the whole `flow`.
+#[derive(Debug, Clone, PartialEq, Default, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[non_exhaustive]
+pub struct Graph {
     /// The graph id.
     pub id: String,
     /// The current state.
@@ -33,13 +37,41 @@ pub struct GraphView {
     /// The first instances that failed, expired or need a decision; omitted in lists. Tolerated failures are left out,
     /// and a failure in a sub-graph appears only as the inner node.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub troubles: Vec<TroubleView>,
+    pub troubles: Vec<Trouble>,
     /// Warnings; only in the response to a submission or a cancellation.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub warnings: Vec<WarningView>,
+    /// The name of the token that submitted the graph, if any.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub submitted_by: Option<String>,
+    /// The run number: 1 for the first run, plus one for each retry. Only in the response to a read or a retry.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(test, schema(nullable = false))]
+    pub run: Option<u32>,
+    /// The maximum number of concurrently open attempts, if the graph has a limit.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub max_parallel: Option<u32>,
+    /// The instances in whose results a secret was masked; omitted if there are none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub masked_results: Option<MaskedResults>,
+    /// The digest of the bundle with the graph's `files`; omitted if it has none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub bundle: Option<String>,
+    /// Whether the graph was read from the archive, where it cannot change and has no files; omitted if false.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub archived: bool,
+    /// The graph's sub-graphs, tolerated failures, approvals and clean-up; omitted if empty. In the list of current
+    /// graphs, it has only `tolerated`, `failed_parents` and `approvals`.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub flow: GraphFlowView,
 }
 
-impl GraphView {
+impl Graph {
+    /// The number of the current run. A queen that reports none cannot retry graphs.
+    pub fn run(&self) -> u32 {
+        self.run.unwrap_or(1)
+    }
+
     /// The `state` field as an enum.
     pub fn state(&self) -> GraphState {
         GraphState::from_name(&self.state)
@@ -56,56 +88,6 @@ impl GraphView {
     }
 }
 
-/// A graph with its submitter.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
-pub struct GraphDetails {
-    /// The graph.
-    #[serde(flatten)]
-    pub graph: GraphView,
-    /// The name of the token that submitted the graph, if any.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub submitted_by: Option<String>,
-    /// The run number: 1 for the first run, plus one for each retry.
-    #[serde(default = "first_run")]
-    pub run: u32,
-    /// The maximum number of concurrently open attempts, if the graph has a limit.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub max_parallel: Option<u32>,
-}
-
-const fn first_run() -> u32 {
-    1
-}
-
-/// A graph's details, its masked results and its bundle. Later versions add fields.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
-#[non_exhaustive]
-pub struct GraphReport {
-    /// The graph with its submitter.
-    #[serde(flatten)]
-    pub details: GraphDetails,
-    /// The instances in whose results a secret was masked; omitted if there are none.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub masked_results: Option<MaskedResults>,
-    /// The digest of the bundle with the graph's `files`; omitted if it has none.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub bundle: Option<String>,
-    /// Whether the graph was read from the archive, where it cannot change and has no files; omitted if false.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub archived: bool,
-    /// The graph's sub-graphs, tolerated failures, approvals and clean-up; omitted if empty.
-    #[serde(default, skip_serializing_if = "super::flow::is_default")]
-    pub flow: GraphFlow,
-}
-
-impl From<GraphDetails> for GraphReport {
-    fn from(details: GraphDetails) -> Self {
-        Self { details, masked_results: None, bundle: None, archived: false, flow: GraphFlow::default() }
-    }
-}
-
 /// The instances of a graph in whose results a secret was replaced by `***`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema))]
@@ -117,25 +99,25 @@ pub struct MaskedResults {
 }
 
 /// The response to a retry.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
-pub struct RetriedGraph {
+#[derive(Debug, Clone, PartialEq, Default, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = RetriedGraph))]
+#[non_exhaustive]
+pub struct GraphRetry {
     /// The graph.
     #[serde(flatten)]
-    pub graph: GraphView,
-    /// The graph's current run.
-    pub run: u32,
+    pub graph: Graph,
     /// Whether this request started the current run. False if an earlier request started it, or if the graph has
     /// succeeded.
     pub new: bool,
 }
 
 /// One page of graphs.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
-pub struct GraphPage {
+#[derive(Debug, Clone, PartialEq, Default, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = GraphPage))]
+#[non_exhaustive]
+pub struct GraphList {
     /// The graphs on this page.
-    pub graphs: Vec<GraphView>,
+    pub graphs: Vec<Graph>,
     /// The `after` parameter for the next page; null on the last page.
     pub next: Option<String>,
 }
@@ -218,9 +200,10 @@ pub struct WarningView {
 }
 
 /// An instance that failed, expired or needs a decision.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
-pub struct TroubleView {
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = TroubleView))]
+#[non_exhaustive]
+pub struct Trouble {
     /// The instance id.
     pub id: String,
     /// The current state.
@@ -230,7 +213,7 @@ pub struct TroubleView {
     pub reason: Option<String>,
 }
 
-impl TroubleView {
+impl Trouble {
     /// The `state` field as an enum.
     pub fn state(&self) -> InstanceState {
         InstanceState::from_name(&self.state)

@@ -4,13 +4,14 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use super::{CountsView, JsonText, NodeFlow, OutputsView};
+use super::{CountsView, JsonText, NodeFlowView, NodeResources, OutputsView, is_default};
 use crate::{CostClass, EffectClass, InstanceState, Obstacle, Reason};
 
 /// A node, or one instance of an array node.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = Node))]
-pub struct NodeView {
+#[derive(Debug, Clone, PartialEq, Default, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[non_exhaustive]
+pub struct Node {
     /// The graph id.
     pub graph: String,
     /// The node or instance id, such as `fetch`, `fan` or `fan[3]`.
@@ -68,9 +69,21 @@ pub struct NodeView {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[cfg_attr(test, schema(value_type = Value, required = false))]
     pub result: Option<JsonText>,
+    /// The labels that a forager must have to run the node; omitted in lists.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub requires: BTreeMap<String, String>,
+    /// The committed outputs; omitted in lists, and if there are none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub outputs: Option<OutputsView>,
+    /// The node's condition, approval, sub-graph and parent; omitted if empty.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub flow: NodeFlowView,
+    /// The node's request and usage; omitted in lists, and if it has neither.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub resources: NodeResources,
 }
 
-impl NodeView {
+impl Node {
     /// The `class` field as an enum.
     pub fn class(&self) -> CostClass {
         CostClass::from_name(&self.class)
@@ -87,61 +100,13 @@ impl NodeView {
     }
 }
 
-/// A node with the labels that it requires.
-///
-/// serde cannot read a [`JsonText`] through `flatten`, so the two parts are read from the same text one after the other.
-#[derive(Debug, Clone, PartialEq, Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
-pub struct NodeDetails {
-    /// The node.
-    #[serde(flatten)]
-    pub node: NodeView,
-    /// The node's requirements for a forager.
-    #[serde(flatten)]
-    pub requirements: Requirements,
-}
-
-/// A node with its requirements and its files. Like [`NodeDetails`], it is read in parts from the same text.
-#[derive(Debug, Clone, PartialEq, Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
-pub struct NodeReport {
-    /// The node with its requirements.
-    #[serde(flatten)]
-    pub details: NodeDetails,
-    /// The node's files.
-    #[serde(flatten)]
-    pub stored: StoredFiles,
-    /// The node's condition, approval, sub-graph and parent; omitted if empty.
-    #[serde(default, skip_serializing_if = "super::flow::is_default")]
-    pub flow: NodeFlow,
-    /// The node's request and usage; omitted if it has neither.
-    #[serde(default, skip_serializing_if = "super::flow::is_default")]
-    pub resources: super::NodeResources,
-}
-
-/// The files that a node has stored.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
-pub struct StoredFiles {
-    /// The committed outputs; omitted if there are none.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub outputs: Option<OutputsView>,
-}
-
-/// What a node requires of a forager.
-#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
-pub struct Requirements {
-    /// The labels that a forager must have to run the node.
-    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub requires: BTreeMap<String, String>,
-}
-
 /// One page of nodes.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-pub struct NodePage {
+#[derive(Debug, Clone, PartialEq, Default, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = NodePage))]
+#[non_exhaustive]
+pub struct NodeList {
     /// The nodes on this page.
-    pub nodes: Vec<NodeView>,
+    pub nodes: Vec<Node>,
     /// The `after` parameter for the next page; null on the last page.
     pub next: Option<String>,
 }
@@ -201,14 +166,15 @@ impl ObstacleView {
     }
 }
 
-/// A node after a decision.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
-pub struct DecidedNode {
+/// The response to a decision, an approval or a rejection.
+#[derive(Debug, Clone, PartialEq, Default, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = DecidedNode))]
+#[non_exhaustive]
+pub struct NodeDecision {
     /// False if the same decision was already recorded.
     pub new: bool,
     /// The node.
-    pub node: NodeView,
+    pub node: Node,
 }
 
 /// The result of one instance.

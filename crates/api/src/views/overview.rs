@@ -2,14 +2,15 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{Alarm, ByClass};
+use super::{Alarm, ByClass, Redundancy};
 use crate::{DrillState, Role, TokenRole};
 
 /// The responding queen's cached view of the cluster. Unlike the cluster status, it needs no requests to other members
 /// and no state digest.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
-pub struct Overview {
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = Overview))]
+#[non_exhaustive]
+pub struct ClusterOverview {
     /// The cluster's name.
     pub cluster_id: String,
     /// The responding member.
@@ -39,6 +40,12 @@ pub struct Overview {
     pub token: Option<String>,
     /// The caller's role; `operate` if authentication is off.
     pub role: TokenRole,
+    /// Absent if the responding queen is older than 0.2.0.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub redundancy: Option<Redundancy>,
+    /// How long a leader may currently be silent before the responding queen reports it as failed; absent before 0.2.0.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub silence_limit_ms: Option<u64>,
 }
 
 /// A member's status as of the latest poll, about a second ago.

@@ -1,35 +1,6 @@
-//! The redundancy of a cluster, which extends its status and its overview.
+//! The redundancy of a cluster, which is part of its status and its overview.
 
 use serde::{Deserialize, Serialize};
-
-use super::{ClusterStatus, Overview};
-
-/// A [`ClusterStatus`] with the cluster's redundancy.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
-pub struct ClusterDetails {
-    /// The members, the replication progress and the alarms.
-    #[serde(flatten)]
-    pub status: ClusterStatus,
-    /// Absent if the responding queen is older than 0.2.0.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub redundancy: Option<Redundancy>,
-}
-
-/// An [`Overview`] with the cluster's redundancy and the queen's silence limit.
-#[derive(Debug, Clone, Serialize, Deserialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
-pub struct OverviewDetails {
-    /// The members, the load and the alarms.
-    #[serde(flatten)]
-    pub overview: Overview,
-    /// Absent if the responding queen is older than 0.2.0.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub redundancy: Option<Redundancy>,
-    /// How long a leader may currently be silent before the responding queen reports it as failed; absent before 0.2.0.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub silence_limit_ms: Option<u64>,
-}
 
 /// How many more failures the cluster can survive, as the responding queen sees it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

@@ -6,10 +6,12 @@ use serde::{Deserialize, Serialize};
 
 use super::{JsonText, WarningView};
 
-/// A schedule without its graph and history.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = Schedule))]
-pub struct ScheduleView {
+/// A schedule. Only the response to a read of one schedule has the fields `params`, `graph`, `history`, `tzdb`,
+/// `blocked_by` and `bundle`.
+#[derive(Debug, Clone, PartialEq, Default, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[non_exhaustive]
+pub struct Schedule {
     /// The schedule id.
     pub id: String,
     /// Whether scheduled runs are stopped.
@@ -40,10 +42,32 @@ pub struct ScheduleView {
     pub created_at: String,
     /// Time of the last change to the schedule's definition (RFC 3339).
     pub updated_at: String,
+    /// Values for the graph's parameters, as strings in command-line syntax.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(test, schema(nullable = false))]
+    pub params: Option<BTreeMap<String, String>>,
+    /// The graph document, with its parameters unresolved.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(test, schema(value_type = Object, required = false))]
+    pub graph: Option<JsonText>,
+    /// Recent runs, newest first.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(test, schema(nullable = false))]
+    pub history: Option<Vec<RunView>>,
+    /// The release of the queen's time zone database, such as `2026a`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(test, schema(nullable = false))]
+    pub tzdb: Option<String>,
+    /// The first few runs that prevent a new run from starting. Omitted if there are none, as with `overlap: allow`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub blocked_by: Vec<BlockerView>,
+    /// The digest of the bundle with the graph's `files`; omitted if it has none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub bundle: Option<String>,
 }
 
 /// Counts of a schedule's runs by outcome.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema), schema(as = RunTotals))]
 pub struct RunTotalsView {
     /// Runs whose graph was submitted.
@@ -81,39 +105,6 @@ pub struct RunView {
     pub finished_at: Option<String>,
 }
 
-/// A schedule with its graph and history.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
-pub struct ScheduleDetails {
-    /// The schedule without its graph and history.
-    #[serde(flatten)]
-    pub schedule: ScheduleView,
-    /// Values for the graph's parameters, as strings in command-line syntax.
-    pub params: BTreeMap<String, String>,
-    /// The graph document, with its parameters unresolved.
-    #[cfg_attr(test, schema(value_type = Object))]
-    pub graph: JsonText,
-    /// Recent runs, newest first.
-    pub history: Vec<RunView>,
-    /// The release of the queen's time zone database, such as `2026a`.
-    pub tzdb: String,
-}
-
-/// A schedule with its graph, its history and the runs that block its next run.
-#[derive(Debug, Clone, PartialEq, Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
-pub struct ScheduleReport {
-    /// The schedule.
-    #[serde(flatten)]
-    pub details: ScheduleDetails,
-    /// The first few runs that prevent a new run from starting. Omitted if there are none, as with `overlap: allow`.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub blocked_by: Vec<BlockerView>,
-    /// The digest of the bundle with the graph's `files`; omitted if it has none.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub bundle: Option<String>,
-}
-
 /// A run that is unfinished, or has a program that may still run.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema), schema(as = Blocker))]
@@ -129,22 +120,24 @@ pub struct BlockerView {
 }
 
 /// One page of schedules.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
-pub struct SchedulePage {
+#[derive(Debug, Clone, PartialEq, Default, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = SchedulePage))]
+#[non_exhaustive]
+pub struct ScheduleList {
     /// The schedules on this page, sorted by id.
-    pub schedules: Vec<ScheduleView>,
+    pub schedules: Vec<Schedule>,
     /// The `after` parameter for the next page; null on the last page.
     pub next: Option<String>,
 }
 
 /// The response to creating or replacing a schedule.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
-pub struct AppliedSchedule {
+#[derive(Debug, Clone, PartialEq, Default, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = AppliedSchedule))]
+#[non_exhaustive]
+pub struct ScheduleChange {
     /// The schedule.
     #[serde(flatten)]
-    pub schedule: ScheduleView,
+    pub schedule: Schedule,
     /// Whether this request created the schedule.
     pub created: bool,
     /// False if the schedule already had this definition.

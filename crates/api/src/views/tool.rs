@@ -6,23 +6,9 @@
 
 use antfarm_model::document::{BackoffDocument, ManifestDocument};
 use antfarm_model::{CostClass, EffectClass, Manifest, Resources, Span, ToolLimits};
-use serde::{Deserialize, Deserializer, Serialize};
+use serde::{Deserialize, Serialize};
 
 use super::UsageSummary;
-
-/// A manifest read from a response.
-#[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
-pub struct ToolView(#[serde(with = "Tool")] pub ManifestDocument);
-
-/// One page of tools.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-pub struct ToolPage {
-    /// The tools on this page.
-    #[serde(deserialize_with = "manifests")]
-    pub tools: Vec<ManifestDocument>,
-    /// The `after` parameter for the next page; null on the last page.
-    pub next: Option<String>,
-}
 
 /// A tool's manifest, including the fields that need feature level 2 or 3.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -166,10 +152,6 @@ struct RetryBackoff {
     factor_percent: u32,
     /// Maximum delay, such as `1m`.
     max: String,
-}
-
-fn manifests<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<ManifestDocument>, D::Error> {
-    Ok(Vec::deserialize(deserializer)?.into_iter().map(|ToolView(manifest)| manifest).collect())
 }
 
 fn default_timeout() -> String {

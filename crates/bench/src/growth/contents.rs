@@ -4,10 +4,9 @@ use std::pin::Pin;
 use std::time::Duration;
 
 use antfarm_cli_support::{Tool, logging};
-use antfarm_client::views::GraphView;
+use antfarm_client::views::{Graph, ToolDefinition};
 use antfarm_client::{Ask, Client, Page};
 use antfarm_forager::{MAX_SLOTS, ProgramOptions};
-use antfarm_model::document::ManifestDocument;
 use antfarm_model::{CostClass, Manifest, Span, TokenRole, ToolLimits};
 use anyhow::{bail, ensure};
 use tokio::task::JoinSet;
@@ -86,22 +85,26 @@ impl Contents {
             }
             Self::Paused => {
                 submit_graphs(client, size, r#""tool":"noop","pin":"absent""#, "pin_not_met").await?;
-                for_each(client, size, |client, at| async move { Ok(client.pause(&format!("g{at}")).await?) }).await
+                for_each(client, size, |client, at| async move { Ok(client.pause_graph(&format!("g{at}")).await?) })
+                    .await
             }
             Self::Array => run_graph(client, "g0", [array(r#""tool":"noop""#)]).await,
             Self::Outputs => {
-                client.put_tool(&ManifestDocument::from(&touch().manifest)).await?;
+                client.define_tool(&ToolDefinition::new(&touch().manifest, None)).await?;
                 until(|| run_graph(client, "g0", [array(r#""tool":"touch","outputs":["out"]"#)])).await
             }
             Self::Tools => {
-                let tool = |at| ManifestDocument::from(&Manifest::new(name(&format!("t{at}")), CostClass::Cpu));
-                for_each(client, size, |client, at| async move { Ok(client.put_tool(&tool(at)).await?) }).await?;
+                let tool = |at| Manifest::new(name(&format!("t{at}")), CostClass::Cpu);
+                for_each(client, size, |client, at| async move {
+                    Ok(client.define_tool(&ToolDefinition::new(&tool(at), None)).await?)
+                })
+                .await?;
                 submit_nodes(client, size, r#""tool":"t%""#, "no_forager_with_tool").await
             }
             Self::Schedules => {
                 let text = r#"{"cron":"0 0 29 2 *","graph":{"nodes":{"a":{"tool":"noop"}}}}"#;
                 for_each(client, size, |client, at| async move {
-                    Ok(client.apply_schedule(&format!("s{at}"), text, "application/json").await?)
+                    Ok(client.put_schedule(&format!("s{at}"), text, "application/json", None).await?)
                 })
                 .await
             }
@@ -126,9 +129,10 @@ impl Contents {
     /// Cancels the attempts that would keep the foragers from stopping.
     pub(super) async fn release(self, client: &Client, size: u32) -> anyhow::Result<()> {
         if matches!(self, Self::Holders) {
-            for_each(client, size, |client, at| async move { Ok(client.cancel(&format!("g{at}")).await?) }).await?;
+            for_each(client, size, |client, at| async move { Ok(client.cancel_graph(&format!("g{at}"), None).await?) })
+                .await?;
         } else if matches!(self, Self::Graphs(..)) {
-            client.cancel("busy").await?;
+            client.cancel_graph("busy", None).await?;
         }
         Ok(())
     }
@@ -151,13 +155,13 @@ async fn exhaust_capacity(client: &Client) -> anyhow::Result<()> {
 }
 
 async fn archive_graphs(client: &Client, size: u32) -> anyhow::Result<()> {
-    until(|| async { Ok(client.archived_graphs(&Page::first(), None).await.map(drop)?) }).await?;
+    until(|| async { Ok(client.list_archived_graphs(&Page::first(), None).await.map(drop)?) }).await?;
     for_each(client, size, |client, at| async move {
         submit(&client, &format!("g{at}"), "", [r#""tool":"noop""#.to_owned()]).await
     })
     .await?;
     until(|| async {
-        ensure!(client.graphs(&Page::first()).await?.graphs.is_empty(), "some graphs are not archived");
+        ensure!(client.list_graphs(&Page::first()).await?.graphs.is_empty(), "some graphs are not archived");
         ensure!(client.token_changes(&Page::first(), None).await?.pending == 0, "some changes are not archived");
         Ok(())
     })
@@ -188,7 +192,7 @@ pub(super) async fn run_graph(
     submit(client, id, "", nodes).await?;
     let (ask, began) = (Ask::read(format!("/v1/graphs/{id}?wait=5s")), Instant::now());
     loop {
-        match client.ask(&ask).await?.json::<GraphView>()?.state.as_str() {
+        match client.ask(&ask).await?.json::<Graph>()?.state.as_str() {
             "succeeded" => return Ok(()),
             "running" if began.elapsed() < WAIT_TIMEOUT => {}
             state => bail!("the state of the graph {id} is {state} after {} s", began.elapsed().as_secs()),
@@ -204,7 +208,7 @@ async fn submit(
 ) -> anyhow::Result<()> {
     let mut lines = vec![format!(r#"{{"id":"{id}"{fields}}}"#)];
     lines.extend(nodes.into_iter().enumerate().map(|(at, node)| format!(r#"{{"id":"n{at}",{node}}}"#)));
-    client.submit(lines.join("\n"), "application/x-ndjson").await?;
+    client.submit_graph(lines.join("\n"), "application/x-ndjson").await?;
     Ok(())
 }
 

@@ -49,7 +49,7 @@ impl Restored {
             Self::UndecidedNodes => submit_nodes(client, size, IRREVOCABLE, "no_forager_with_tool").await,
             Self::OldLeases => {
                 for forager in FORAGERS {
-                    client.drain(forager).await?;
+                    client.drain_forager(forager).await?;
                 }
                 submit_graphs(client, size, GUARDED, "no_forager_available").await
             }
@@ -67,7 +67,7 @@ impl Restored {
             Self::OldLeases => {
                 await_reason(client, "g0", "n0", "paused").await?;
                 for forager in FORAGERS {
-                    client.undrain(forager).await?;
+                    client.undrain_forager(forager).await?;
                 }
                 resume_all(client, size).await?;
                 await_reason(client, "g0", "n0", "previous_cluster").await
@@ -88,5 +88,5 @@ async fn save_backup(cluster: &Cluster) -> anyhow::Result<PathBuf> {
 }
 
 async fn resume_all(client: &Client, size: u32) -> anyhow::Result<()> {
-    for_each(client, size, |client, at| async move { Ok(client.resume(&format!("g{at}")).await?) }).await
+    for_each(client, size, |client, at| async move { Ok(client.resume_graph(&format!("g{at}"), None).await?) }).await
 }

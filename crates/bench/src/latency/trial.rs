@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use antfarm_client::{Ask, Client};
+use antfarm_client::{Ask, Client, SubmitOptions, view};
 use antfarm_env::SystemClocks;
 use anyhow::{Context, ensure};
 use serde::Serialize;
@@ -120,7 +120,8 @@ async fn round_trips(cluster: &Cluster, number: u32, pauses: bool) -> anyhow::Re
 pub(crate) async fn round_trip(client: &Client, id: &str) -> anyhow::Result<Duration> {
     let graph = json!({"id": id, "nodes": {"only": {"tool": "noop"}}}).to_string();
     let began = SystemClocks::monotonic();
-    let mut graph = client.submit_and_wait_briefly(graph, "application/json").await?.graph;
+    let options = view!(SubmitOptions { wait_briefly: true });
+    let mut graph = client.submit_graph_with(graph, "application/json", options).await?.graph;
     if graph.finished_at.is_none() {
         graph = client.ask(&Ask::read(format!("/v1/graphs/{id}?wait=5s"))).await?.json()?;
     }

@@ -7,12 +7,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use antfarm_cli_support::logging;
-use antfarm_client::api::views::GraphView;
+use antfarm_client::views::{Graph, ToolDefinition};
 use antfarm_client::{Ask, Client, Page};
 use antfarm_env::SystemClocks;
 use antfarm_forager::Calls;
 use antfarm_model::GraphNo;
-use antfarm_model::document::ManifestDocument;
 use anyhow::{Context, ensure};
 use serde::Serialize;
 use tokio::sync::Semaphore;
@@ -95,7 +94,7 @@ impl Trial {
         let before = cluster.healthy().await?;
         let client = cluster.client_of(if self.via_follower { before.leader % 3 + 1 } else { before.leader })?;
         for tool in &tools {
-            client.put_tool(&ManifestDocument::from(&tool.manifest)).await?;
+            client.define_tool(&ToolDefinition::new(&tool.manifest, None)).await?;
         }
         let warm_nodes = (self.nodes / 10).clamp(1, MAX_WARM_UP);
         let warm_graphs = if self.pattern.is_graph_per_node() { warm_nodes } else { 1 };
@@ -168,7 +167,7 @@ async fn submit(client: &Client, pattern: Pattern, requests: Vec<Vec<String>>) -
             if pattern == Pattern::Batches {
                 client.submit_batch(&bodies, None).await.map(drop)
             } else {
-                client.submit(bodies.remove(0), "application/x-ndjson").await.map(drop)
+                client.submit_graph(bodies.remove(0), "application/x-ndjson").await.map(drop)
             }
         });
     }
@@ -198,7 +197,7 @@ async fn expected_calls(client: &Client, documents: impl Iterator<Item = &Docume
 /// Waits until a linearizable read shows that a graph succeeded.
 async fn wait_for_success(client: &Client, id: &str) -> anyhow::Result<()> {
     loop {
-        let graph = client.graph(id).await?;
+        let graph = client.show_graph(id).await?;
         if graph.finished_at.is_some() {
             ensure!(graph.state == "succeeded", "graph {id} is {}", graph.state);
             return Ok(());
@@ -208,10 +207,10 @@ async fn wait_for_success(client: &Client, id: &str) -> anyhow::Result<()> {
 }
 
 /// Lists the graphs in a state.
-async fn list(client: &Client, state: &str) -> anyhow::Result<Vec<GraphView>> {
+async fn list(client: &Client, state: &str) -> anyhow::Result<Vec<Graph>> {
     let (mut graphs, mut page) = (Vec::new(), Page { state: Some(state.to_owned()), ..Page::first() });
     loop {
-        let listed = client.graphs(&page).await?;
+        let listed = client.list_graphs(&page).await?;
         graphs.extend(listed.graphs);
         let Some(next) = listed.next else { return Ok(graphs) };
         page.after = Some(next);

@@ -18,7 +18,7 @@ use std::time::Duration;
 
 use antfarm_client::Client;
 use antfarm_client::api::AlarmName;
-use antfarm_client::views::{Alarm, ClusterDetails, ClusterHealth, ClusterStatus, ClusterView, Redundancy};
+use antfarm_client::views::{self, Alarm, ClusterHealth, Redundancy};
 use antfarm_model::Span;
 use antfarm_replication::health::Flaw;
 use clap::{Args, Subcommand};
@@ -163,38 +163,37 @@ impl Cluster {
 #[derive(serde::Serialize)]
 struct Shown<'a> {
     #[serde(flatten)]
-    details: &'a ClusterDetails,
+    cluster: &'a views::Cluster,
     health: Option<&'a ClusterHealth>,
 }
 
 impl Status {
     async fn run(&self, client: &Client, console: &Console) -> anyhow::Result<Exit> {
-        let mut details = client.cluster_details().await?;
-        let mut goal = end_of_leaders_log(&details.status.cluster);
+        let mut cluster = client.find_cluster().await?;
+        let mut goal = end_of_leaders_log(&cluster);
         for _ in 1..MAX_POLLS {
-            if !self.all || unready_members(&details, goal).is_empty() {
+            if !self.all || unready_members(&cluster, goal).is_empty() {
                 break;
             }
             tokio::time::sleep(POLL_INTERVAL).await;
-            details = client.cluster_details().await?;
-            goal = goal.or(end_of_leaders_log(&details.status.cluster));
+            cluster = client.find_cluster().await?;
+            goal = goal.or(end_of_leaders_log(&cluster));
         }
-        let status = &details.status;
         // The status is still worth showing if its queen has stopped responding since.
         let health = client.cluster_health().await.ok().flatten();
-        console.result(&Shown { details: &details, health: health.as_ref() }, || {
+        console.result(&Shown { cluster: &cluster, health: health.as_ref() }, || {
             let links = health.as_ref().map(health::links).unwrap_or_default();
-            format!("{}\n{}{links}{}", summary(&details, health.as_ref()), listing(&details), alarms(&status.alarms))
+            format!("{}\n{}{links}{}", summary(&cluster, health.as_ref()), listing(&cluster), alarms(&cluster.alarms))
         })?;
-        if status.cluster.leader.is_none() {
-            let repair = status.alarms.iter().find(|alarm| alarm.name() == AlarmName::RepairPending);
+        if cluster.leader.is_none() {
+            let repair = cluster.alarms.iter().find(|alarm| alarm.name() == AlarmName::RepairPending);
             let mut flaws = health.iter().flat_map(|health| &health.members).flat_map(|member| &member.flaws);
             console.info(if flaws.any(|flaw| flaw == Flaw::LostFiles.as_str()) {
                 "there is no leader, and a queen that has lost its files does not vote. If no majority has its files, \
                  restart nothing: save the state with `antfarm cluster backup --stale FILE`, and restore that"
             } else if let Some(alarm) = repair {
                 &alarm.message
-            } else if status.cluster.members.is_empty() {
+            } else if cluster.members.is_empty() {
                 "there is no leader, because this queen has not joined a cluster: a new cluster bootstraps once all its \
                  `initial_members` are running and connected, and a queen with `join` needs `antfarm cluster add`"
             } else {
@@ -203,17 +202,17 @@ impl Status {
             });
             return Ok(Exit::Unknown);
         }
-        if let Some(notice) = pending_replacement(&details) {
+        if let Some(notice) = pending_replacement(&cluster) {
             console.notice(&notice);
         }
-        let mut unready_members = unready_members(&details, goal);
-        let repairing = details.redundancy.iter().flat_map(|all| &all.members).filter(|one| one.replaces.is_some());
+        let mut unready_members = unready_members(&cluster, goal);
+        let repairing = cluster.redundancy.iter().flat_map(|all| &all.members).filter(|one| one.replaces.is_some());
         unready_members.extend(repairing.map(|member| format!("queen {} is being repaired", member.id)));
         if self.all && !unready_members.is_empty() {
             console.info(&format!("not all members are ready: {}", unready_members.join(", ")));
             return Ok(Exit::Unknown);
         }
-        if let Some(alarm) = status.alarms.iter().find(|alarm| self.all && alarm.critical) {
+        if let Some(alarm) = cluster.alarms.iter().find(|alarm| self.all && alarm.critical) {
             console.info(&format!("the cluster is unhealthy: {}", alarm.message));
             return Ok(Exit::Unknown);
         }
@@ -223,23 +222,23 @@ impl Status {
 
 /// The highest log index known to be committed. The responding queen may lag after a restart, so this also considers
 /// every member's applied index.
-fn committed(cluster: &ClusterView) -> u64 {
+fn committed(cluster: &views::Cluster) -> u64 {
     let applied = cluster.members.iter().filter_map(|member| member.applied_index);
     applied.fold(cluster.commit_index, u64::max)
 }
 
 /// The leader's last log index, which a healthy member must reach. The commit index is not used, because it is too low
 /// after an election, until the new leader commits its first entry.
-fn end_of_leaders_log(cluster: &ClusterView) -> Option<u64> {
+fn end_of_leaders_log(cluster: &views::Cluster) -> Option<u64> {
     let leader = cluster.members.iter().find(|member| Some(member.id) == cluster.leader)?;
     Some(leader.last_log_index?.max(committed(cluster)))
 }
 
 /// Describes the members that do not respond over HTTP or Raft, or have not applied the log index `goal`. The caller
 /// keeps `goal` fixed across polls, so that members can reach it while the log grows.
-fn unready_members(ClusterDetails { status, redundancy }: &ClusterDetails, goal: Option<u64>) -> Vec<String> {
+fn unready_members(cluster @ views::Cluster { redundancy, .. }: &views::Cluster, goal: Option<u64>) -> Vec<String> {
     let is_disconnected = |id| redundancy.iter().flat_map(|all| &all.members).any(|one| one.id == id && !one.connected);
-    let unready = status.cluster.members.iter().filter_map(|member| {
+    let unready = cluster.members.iter().filter_map(|member| {
         let why = match member.applied_index {
             _ if !member.reachable => "is unreachable",
             _ if is_disconnected(member.id) => {
@@ -254,9 +253,9 @@ fn unready_members(ClusterDetails { status, redundancy }: &ClusterDetails, goal:
 }
 
 /// Announces that a spare is going to replace a voter, which cannot be undone.
-fn pending_replacement(ClusterDetails { status, redundancy }: &ClusterDetails) -> Option<String> {
+fn pending_replacement(cluster @ views::Cluster { redundancy, .. }: &views::Cluster) -> Option<String> {
     let Redundancy { members, spare_after_ms, .. } = redundancy.as_ref()?;
-    let is_voter = |id| status.cluster.members.iter().any(|member| member.id == id && member.voter);
+    let is_voter = |id| cluster.members.iter().any(|member| member.id == id && member.voter);
     let dead = members.iter().find(|one| !one.connected && is_voter(one.id))?.id;
     let spare = members.iter().find(|one| one.connected && one.spare && one.replaces.is_none())?.id;
     Some(format!(
@@ -266,7 +265,7 @@ fn pending_replacement(ClusterDetails { status, redundancy }: &ClusterDetails) -
     ))
 }
 
-fn feature_level(ClusterStatus { cluster, feature_level, versions, .. }: &ClusterStatus) -> String {
+fn feature_level(cluster @ views::Cluster { feature_level, versions, .. }: &views::Cluster) -> String {
     // Suggest an upgrade only if all members support the same highest level; the cluster would refuse it otherwise.
     let all_support = |level| versions.iter().all(|member| member.max_feature_level == level);
     match versions.iter().map(|member| member.max_feature_level).max() {
@@ -288,27 +287,26 @@ fn survives(Redundancy { failure_tolerance, spares, self_repair, .. }: &Redundan
     format!("{failures} (spares: {spares}, self-repair: {})", if *self_repair { "on" } else { "off" })
 }
 
-fn summary(ClusterDetails { status, redundancy }: &ClusterDetails, health: Option<&ClusterHealth>) -> String {
-    let cluster = &status.cluster;
+fn summary(cluster @ views::Cluster { redundancy, .. }: &views::Cluster, health: Option<&ClusterHealth>) -> String {
     let ready = &cluster.ready;
-    let epoch = status.restore_base.unwrap_or(0).saturating_add(cluster.term);
+    let epoch = cluster.restore_base.unwrap_or(0).saturating_add(cluster.term);
     let leader = cluster.leader.map(|leader| format!("queen {leader}, in term {} (epoch {epoch})", cluster.term));
     table::fields(&[
         ("cluster", cluster.cluster_id.clone()),
-        ("uid", or_dash(status.cluster_uid.as_ref())),
+        ("uid", or_dash(cluster.cluster_uid.as_ref())),
         ("leader", leader.unwrap_or_else(|| "none".to_owned())),
         ("elected", or_dash(health.and_then(|it| it.leader_change.as_ref()).filter(|_| cluster.leader.is_some()))),
         ("applied", format!("{} of {} committed entries", cluster.applied_index, cluster.commit_index)),
         ("state", format!("{} (digest)", cluster.state_digest)),
         ("ready", format!("{} cpu, {} io, {} model", ready.cpu, ready.io, ready.model)),
         ("open", format!("{} attempts", cluster.open_attempts)),
-        ("level", feature_level(status)),
+        ("level", feature_level(cluster)),
         ("survives", or_dash(redundancy.as_ref().map(survives))),
-        ("alarms", status.alarms.len().to_string()),
+        ("alarms", cluster.alarms.len().to_string()),
     ])
 }
 
-fn listing(ClusterDetails { status: ClusterStatus { cluster, versions, .. }, redundancy }: &ClusterDetails) -> String {
+fn listing(cluster @ views::Cluster { versions, redundancy, .. }: &views::Cluster) -> String {
     let mut table = Table::new(&["member", "role", "http", "raft", "term", "log", "applied", "skew", "version"]);
     for member in &cluster.members {
         let role = match redundancy.iter().flat_map(|all| &all.members).find(|one| one.id == member.id) {
@@ -362,8 +360,8 @@ mod tests {
                 "cluster_id": "c", "leader": 1, "term": 2, "members": [member(1), member(2)], "commit_index": applied,
                 "applied_index": applied, "state_digest": "", "ready": {"cpu": 0, "io": 0, "model": 0}, "open_attempts": 0,
             });
-            let details: ClusterDetails = serde_json::from_value(cluster).expect("it is a cluster status");
-            unready_members(&details, end_of_leaders_log(&details.status.cluster))
+            let cluster: views::Cluster = serde_json::from_value(cluster).expect("it is a cluster status");
+            unready_members(&cluster, end_of_leaders_log(&cluster))
         };
         assert_eq!(missing_at(40), ["queen 1 is behind", "queen 2 is behind"]);
         assert_eq!(missing_at(63), [""; 0]);
@@ -375,12 +373,12 @@ mod tests {
             let member = |id| json!({"id": id, "http": "", "raft": "", "role": "", "voter": id < 4, "reachable": true});
             let role = |id| json!({"id": id, "generation": 0, "spare": id == 4, "connected": !down.contains(&id)});
             let (members, roles) = ([1, 2, 3, 4].map(member), [1, 2, 3, 4].map(role));
-            let details = json!({
+            let status = json!({
                 "cluster_id": "c", "leader": 1, "term": 2, "members": members, "commit_index": 1, "applied_index": 1,
                 "state_digest": "", "ready": {"cpu": 0, "io": 0, "model": 0}, "open_attempts": 0,
                 "redundancy": {"spares": 1, "spare_after_ms": 600_000, "self_repair": true, "members": roles},
             });
-            pending_replacement(&serde_json::from_value(details).expect("it is a cluster status"))
+            pending_replacement(&serde_json::from_value(status).expect("it is a cluster status"))
         };
         assert!(
             notice(&[3]).is_some_and(|text| text.contains("queen 3 has been down for 10m, it is removed and spare 4"))

@@ -5,7 +5,7 @@ mod runs;
 mod show;
 
 use antfarm_client::Client;
-use antfarm_client::views::ScheduleView;
+use antfarm_client::views;
 use anyhow::Context as _;
 use clap::{Args, Subcommand};
 use serde_json::json;
@@ -81,7 +81,7 @@ impl Schedule {
                 Command::List(list) => list.run(&client, console).await?,
                 Command::Show(show) => show.run(&client, console).await?,
                 Command::Pause(Pause { id }) => {
-                    let schedule = client.pause_schedule(id).await?;
+                    let schedule = client.set_schedule_paused(id, true).await?;
                     console.result(&schedule, || format!("{id} paused\n"))?;
                 }
                 Command::Resume(resume) => resume.run(&client, console).await?,
@@ -99,9 +99,9 @@ impl Schedule {
 
 impl Resume {
     async fn run(&self, client: &Client, console: &Console) -> anyhow::Result<()> {
-        let line = |schedule: &ScheduleView| format!("{} resumed; {}\n", schedule.id, show::next_run(schedule));
+        let line = |schedule: &views::Schedule| format!("{} resumed; {}\n", schedule.id, show::next_run(schedule));
         if let Some(id) = &self.id {
-            let schedule = client.resume_schedule(id).await?;
+            let schedule = client.set_schedule_paused(id, false).await?;
             console.result(&schedule, || line(&schedule))?;
             return Ok(());
         }
@@ -111,7 +111,7 @@ impl Resume {
                 console.info(&format!("{} stays paused, because it was paused on request", paused.id));
                 continue;
             }
-            match client.resume_schedule(&paused.id).await {
+            match client.set_schedule_paused(&paused.id, false).await {
                 Err(error) if error.is_not_found() => {} // deleted since the listing
                 schedule => resumed.push(schedule.with_context(|| {
                     format!("cannot resume {} (resumed so far: {}; repeat the command)", paused.id, resumed.len())

@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use antfarm_client::{Client, Submitted};
+use antfarm_client::{Client, SubmittedGraph};
 use antfarm_model::Name;
 use clap::Args;
 use serde_json::{Value, json};
@@ -43,7 +43,7 @@ pub(crate) struct Submit {
 
 /// A graph that the cluster accepted.
 struct Sent {
-    answer: Submitted,
+    answer: SubmittedGraph,
     /// Its entry in the JSON result.
     document: Value,
     /// The last of its nodes that declare outputs.
@@ -85,14 +85,13 @@ impl Submit {
                 let ended = async {
                     // The response to the submission does not list the approvals that wait from the start.
                     let may_ask = has_options && graph.graph.finished_at.is_none();
-                    let current = if may_ask { client.watch_graph(&id).await.ok() } else { None };
-                    watch::until_ended(current.unwrap_or_else(|| client.watch_submitted(graph)), client, console).await
+                    let current = if may_ask { client.watch(&id).await.ok() } else { None };
+                    watch::until_ended(current.unwrap_or_else(|| client.watch_submission(graph)), client, console).await
                 };
-                let finished = unless_interrupted(console, &message, ended).await?;
-                let graph = &finished.graph;
+                let graph = unless_interrupted(console, &message, ended).await?;
                 if !console.json() {
-                    console.print(&outcome::summary(&finished))?;
-                    console.hint(&hints::of_finished(&id, &finished));
+                    console.print(&outcome::summary(&graph))?;
+                    console.hint(&hints::of(&id, &graph));
                     let producer = match last_producer {
                         Some(_) if has_options && graph.state == "succeeded" => last_stored(&id, client).await,
                         declared => declared.filter(|_| graph.nodes.succeeded == graph.nodes.total),
@@ -101,10 +100,10 @@ impl Submit {
                         console.hint(&format!("  its outputs:  antfarm node download {id}/{node} --to DIR"));
                     }
                 }
-                worst = worst.max(outcome::worst([graph]));
+                worst = worst.max(outcome::worst([&graph]));
                 let document = documents.iter_mut().find(|document| document["id"] == *graph.id);
                 if let Some(document) = document {
-                    document["graph"] = json!(finished);
+                    document["graph"] = json!(graph);
                 }
             }
         }
@@ -154,5 +153,5 @@ impl Submit {
 /// The last node with outputs in a graph that may skip or add nodes. A submitted node is preferred.
 async fn last_stored(graph: &str, client: &Client) -> Option<String> {
     let stored = producers(graph, client).await.ok()?;
-    stored.into_iter().max_by_key(|it| it.flow.parent.is_none()).map(|it| it.node.id)
+    stored.into_iter().max_by_key(|it| it.flow.parent.is_none()).map(|it| it.id)
 }

@@ -4,8 +4,8 @@ use std::fmt::Write as _;
 use std::time::{Duration, Instant};
 
 use antfarm_cli_support::local_cluster::child::Spec;
-use antfarm_client::views::GraphView;
-use antfarm_client::{Client, Page, Submitted};
+use antfarm_client::views::Graph;
+use antfarm_client::{Client, Page, SubmittedGraph};
 use serde_json::{Value, json};
 
 use super::failover::Failover;
@@ -15,10 +15,8 @@ use crate::escape;
 use crate::exit::{Exit, Stop};
 use crate::input::graph_file::Submission;
 use crate::input::tools_file::Tool;
-use crate::output::outcome::{self, Finished};
-use crate::output::stalled;
-use crate::output::watch;
 use crate::output::words::count;
+use crate::output::{outcome, stalled, watch};
 use crate::pages;
 use crate::table::shortened;
 
@@ -52,7 +50,7 @@ pub(super) async fn apply_tools(
     console: &Console,
 ) -> anyhow::Result<()> {
     let begun = Instant::now();
-    while !client.cluster().await.is_ok_and(|cluster| cluster.leader.is_some()) {
+    while !client.show_cluster().await.is_ok_and(|cluster| cluster.leader.is_some()) {
         if begun.elapsed() >= LEADER_TIMEOUT {
             return Err(no_leader(queens));
         }
@@ -124,19 +122,19 @@ pub(super) async fn run(
 async fn summarize(
     client: &Client,
     submissions: &[Submission],
-    submitted: Vec<Submitted>,
+    submitted: Vec<SubmittedGraph>,
     outputs: &Outputs<'_>,
     console: &Console,
-) -> anyhow::Result<(Vec<GraphView>, Vec<Value>)> {
+) -> anyhow::Result<(Vec<Graph>, Vec<Value>)> {
     let mut graphs = Vec::new();
     let mut summaries = Vec::new();
     for (submission, submitted) in submissions.iter().zip(submitted) {
         let finished = tokio::select! {
-            finished = watch::until_ended(client.watch_submitted(submitted), client, console) => finished?,
+            finished = watch::until_ended(client.watch_submission(submitted), client, console) => finished?,
             never = Box::pin(stalled::warn_of_missing_forager(client, submission.graph.id.as_str(), console)) => match never {},
         };
         let summary = Summary {
-            attempts: attempts(client, &finished.graph).await?,
+            attempts: attempts(client, &finished).await?,
             results: last_results(client, submission).await,
             finished,
         };
@@ -149,14 +147,14 @@ async fn summarize(
             document["nodes_with_outputs"] = json!(producers);
         }
         summaries.push(document);
-        graphs.push(summary.finished.graph);
+        graphs.push(summary.finished);
     }
     Ok((graphs, summaries))
 }
 
 /// The outcome of a graph.
 struct Summary {
-    finished: Finished,
+    finished: Graph,
     /// The total number of attempts, or `None` if there are too many instances to count.
     attempts: Option<u64>,
     /// The names and JSON results of the nodes without successors.
@@ -167,8 +165,8 @@ impl Summary {
     fn text(&self) -> String {
         let mut text = outcome::summary(&self.finished);
         if let Some(attempts) = self.attempts {
-            let seconds = outcome::seconds(&self.finished.graph).filter(|seconds| *seconds > 0.0);
-            let rate = seconds.map(|seconds| f64::from(self.finished.graph.nodes.succeeded) / seconds);
+            let seconds = outcome::seconds(&self.finished).filter(|seconds| *seconds > 0.0);
+            let rate = seconds.map(|seconds| f64::from(self.finished.nodes.succeeded) / seconds);
             let rate = rate.filter(|rate| *rate >= 1.0).map_or(String::new(), |rate| format!(", {rate:.0} nodes/s"));
             let _ = writeln!(text, "  {}{rate}", count(attempts, "attempt")); // cannot fail
         }
@@ -186,21 +184,22 @@ impl Summary {
             .collect();
         json!({
             "graph": self.finished,
-            "seconds": outcome::seconds(&self.finished.graph),
+            "seconds": outcome::seconds(&self.finished),
             "attempts": self.attempts,
             "results": results,
         })
     }
 }
 
-async fn attempts(client: &Client, graph: &GraphView) -> anyhow::Result<Option<u64>> {
+async fn attempts(client: &Client, graph: &Graph) -> anyhow::Result<Option<u64>> {
     if graph.nodes.total > MAX_COUNTED {
         return Ok(None);
     }
     let mut attempts = 0;
     for state in ["succeeded", "failed", "expired", "cancelled"] {
         let first = Page { state: Some(state.to_owned()), limit: Some(Page::MAX_LIMIT), ..Page::default() };
-        let fetch = async |page: &Page| client.nodes(&graph.id, page).await.map(|list| (list.nodes, list.next));
+        let fetch =
+            async |page: &Page| client.list_nodes(&graph.id, None, page).await.map(|list| (list.nodes, list.next));
         attempts += pages::all(first, fetch).await?.iter().map(|node| u64::from(node.attempts)).sum::<u64>();
     }
     Ok(Some(attempts))

@@ -6,7 +6,7 @@ use std::time::Duration;
 use antfarm_cli_support::local_cluster::child::Spec;
 use antfarm_cli_support::local_cluster::supervise::Supervision;
 use antfarm_client::views::{CountsView, LeaderView};
-use antfarm_client::{Client, GraphWatch, Page, Submitted};
+use antfarm_client::{Client, Page, SubmittedGraph, Watch};
 use antfarm_env::SystemClocks;
 use anyhow::Context;
 use futures_util::future::select_all;
@@ -80,18 +80,18 @@ impl Failover {
     pub(super) async fn wait_for_cluster(&self, client: &Client) -> anyhow::Result<()> {
         let all = Page { limit: Some(Page::MAX_LIMIT), ..Page::default() };
         until("not all queens and foragers have started", async || {
-            client.foragers(&all).await.ok().filter(|page| page.foragers.len() >= self.foragers)?;
-            let members = client.cluster().await.ok()?.members;
+            client.list_foragers(&all).await.ok().filter(|page| page.foragers.len() >= self.foragers)?;
+            let members = client.show_cluster().await.ok()?.members;
             members.iter().all(|member| member.applied_index > Some(0)).then_some(())
         })
         .await
     }
 
     /// Kills the leader midway through the graphs, and waits for the next one. Returns `None` if they end first.
-    pub(super) async fn kill_midway(&self, client: &Client, graphs: &[Submitted]) -> anyhow::Result<Option<Kill>> {
+    pub(super) async fn kill_midway(&self, client: &Client, graphs: &[SubmittedGraph]) -> anyhow::Result<Option<Kill>> {
         let Supervision { console, pids, .. } = &self.supervision;
-        let watches = graphs.iter().map(|graph| client.watch_submitted(graph.clone())).collect();
-        let (status, progress) = tokio::join!(client.cluster_status(), midway(watches));
+        let watches = graphs.iter().map(|graph| client.watch_submission(graph.clone())).collect();
+        let (status, progress) = tokio::join!(client.show_cluster(), midway(watches));
         let Some(Progress { total, ended, running, .. }) = progress? else { return Ok(None) };
         let base = status?.restore_base.unwrap_or(0);
         let leader = async || {
@@ -133,7 +133,7 @@ async fn until<T>(failure: &str, mut find: impl AsyncFnMut() -> Option<T>) -> an
 }
 
 /// Follows the graphs' events, because polling would miss the middle of a short graph.
-async fn midway(mut watches: Vec<GraphWatch>) -> anyhow::Result<Option<Progress>> {
+async fn midway(mut watches: Vec<Watch>) -> anyhow::Result<Option<Progress>> {
     loop {
         let progress = Progress::of(&watches);
         let open = watches.iter_mut().filter(|watch| watch.graph().finished_at.is_none());
@@ -152,7 +152,7 @@ async fn midway(mut watches: Vec<GraphWatch>) -> anyhow::Result<Option<Progress>
 }
 
 impl Progress {
-    fn of(watches: &[GraphWatch]) -> Self {
+    fn of(watches: &[Watch]) -> Self {
         let sum = |of: fn(&CountsView) -> u32| watches.iter().map(|watch| u64::from(of(&watch.graph().nodes))).sum();
         Self {
             total: sum(|nodes| nodes.total),

@@ -32,8 +32,7 @@ impl Outputs<'_> {
         console: &Console,
     ) -> anyhow::Result<Vec<String>> {
         let stored = if graph.uses_store() { producers(graph.id.as_str(), client).await? } else { Vec::new() };
-        let (producers, graph): (Vec<String>, _) =
-            (stored.into_iter().map(|it| it.node.id).collect(), graph.id.as_str());
+        let (producers, graph): (Vec<String>, _) = (stored.into_iter().map(|it| it.id).collect(), graph.id.as_str());
         let Some(dir) = self.dir else {
             if !producers.is_empty() {
                 let named = words::listed(&producers[..producers.len().min(MAX_NAMED)], producers.len());

@@ -4,7 +4,7 @@ use std::path::Path;
 
 use antfarm_client::api::ProblemType;
 use antfarm_client::views::WarningView;
-use antfarm_client::{Client, ClientError, Submitted};
+use antfarm_client::{Client, ClientError, SubmitOptions, SubmittedGraph, view};
 use antfarm_model::document::{self, ReadOptions, ScheduleFile, Tree};
 use antfarm_model::{Fault, GraphDefinition, Limits, Name, NodeDefinition};
 use clap::ValueEnum;
@@ -109,14 +109,13 @@ impl Submission {
 
     /// Submits the graph with its bundle; retries are safe, because submission is idempotent. Adds positions in the file
     /// to the cluster's validation errors.
-    pub(crate) async fn send(&self, client: &Client) -> anyhow::Result<Submitted> {
+    pub(crate) async fn send(&self, client: &Client) -> anyhow::Result<SubmittedGraph> {
         let kind = if self.is_ndjson { "application/x-ndjson" } else { "application/json" };
+        let options = view!(SubmitOptions { bundle: self.bundle.as_ref().map(|bundle| bundle.digest) });
+        let submit = || client.submit_graph_with(self.body.clone(), kind, options);
         let sent = match &self.bundle {
-            None => client.submit(self.body.clone(), kind).await,
-            Some(Packed { digest, archive, .. }) => {
-                let submit = || client.submit_with_bundle(self.body.clone(), kind, *digest);
-                client.with_bundle(*digest, archive.clone(), submit).await
-            }
+            None => submit().await,
+            Some(Packed { digest, archive, .. }) => client.with_bundle(*digest, archive.clone(), submit).await,
         };
         match sent {
             Ok(submitted) => Ok(submitted),
@@ -161,7 +160,7 @@ impl Submission {
     }
 
     /// The message that confirms the submission. If the graph had already finished, `advice` says how to run it again.
-    pub(crate) fn confirmation(&self, answer: &Submitted, advice: &str) -> String {
+    pub(crate) fn confirmation(&self, answer: &SubmittedGraph, advice: &str) -> String {
         let id = self.graph.id.as_str();
         if answer.new {
             let bundle = self.bundle.as_ref().map(|bundle| format!(", with {}", bundle.summary()));

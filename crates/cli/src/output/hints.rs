@@ -1,16 +1,19 @@
 //! Suggests the next commands for a graph, depending on its state.
 
-use antfarm_client::views::{GraphFlow, GraphView};
+use antfarm_client::views::Graph;
 
-use crate::output::outcome::Finished;
 use crate::table;
 
 /// The maximum length of a graph id.
 const MAX_ID_CHARS: usize = 128;
 
 /// Suggested commands, one per line and ready to paste. Empty if the user can only wait.
-pub(crate) fn of(graph: &GraphView, flow: &GraphFlow) -> String {
-    let (id, nodes) = (&graph.id, &graph.nodes);
+/// `reference` is the name that the user gave the graph.
+pub(crate) fn of(reference: &str, graph: &Graph) -> String {
+    if graph.archived {
+        return of_archived(reference, graph);
+    }
+    let Graph { id, nodes, flow, .. } = graph;
     let mut hints = Vec::new();
     let first = |state: &str| graph.troubles.iter().find(|trouble| trouble.state == state);
     if let Some(trouble) = first("needs_decision") {
@@ -38,23 +41,13 @@ pub(crate) fn of(graph: &GraphView, flow: &GraphFlow) -> String {
     table::lines(hints.into_iter().map(|hint| format!("  {hint}")))
 }
 
-/// Like [`of`], for an archived graph that the user named as `reference`.
-pub(crate) fn of_archived(reference: &str, graph: &GraphView, flow: &GraphFlow) -> String {
+fn of_archived(reference: &str, graph: &Graph) -> String {
     match graph.troubles.iter().find(|trouble| trouble.state == "failed") {
         Some(trouble) => {
-            let command = if flow.without_attempt.contains(&trouble.id) { "show" } else { "logs" };
+            let command = if graph.flow.without_attempt.contains(&trouble.id) { "show" } else { "logs" };
             format!("  inspect it:   antfarm node {command} {}\n", path(reference, &trouble.id))
         }
         None => format!("  its results:  antfarm graph results {reference}\n"),
-    }
-}
-
-/// Like [`of`], for a finished graph that may be archived.
-pub(crate) fn of_finished(reference: &str, finished: &Finished) -> String {
-    if finished.is_archived {
-        of_archived(reference, &finished.graph, &finished.flow)
-    } else {
-        of(&finished.graph, &finished.flow)
     }
 }
 

@@ -1,35 +1,16 @@
 //! Maps a finished graph to a summary and an exit status.
 
-use antfarm_client::views::{GraphFlow, GraphView, MaskedResults, PendingView, TroubleView};
+use antfarm_client::views::{Graph, MaskedResults, PendingView, Trouble};
 use antfarm_model::WallTime;
-use serde::Serialize;
 
 use crate::escape;
 use crate::exit::Exit;
 use crate::output::{excerpt, hints, words};
 
-/// A graph that has finished.
-#[derive(Debug, Clone, Serialize)]
-pub(crate) struct Finished {
-    #[serde(flatten)]
-    pub(crate) graph: GraphView,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) masked_results: Option<MaskedResults>,
-    #[serde(skip_serializing_if = "is_empty")]
-    pub(crate) flow: GraphFlow,
-    /// Whether the graph has left the state, so that it cannot be retried.
-    #[serde(skip)]
-    pub(crate) is_archived: bool,
-}
-
-fn is_empty(flow: &GraphFlow) -> bool {
-    *flow == GraphFlow::default()
-}
-
 /// Summarizes a finished graph, as in `nightly succeeded: 163 of 163 nodes succeeded, in 21.4 s`, with a further line
 /// for each problem. The text ends with a line break.
-pub(crate) fn summary(Finished { graph, masked_results, flow, .. }: &Finished) -> String {
-    let nodes = &graph.nodes;
+pub(crate) fn summary(graph: &Graph) -> String {
+    let Graph { nodes, flow, .. } = graph;
     let not_needed = not_needed(graph);
     let others = [
         (nodes.cancelled, "cancelled"),
@@ -45,18 +26,16 @@ pub(crate) fn summary(Finished { graph, masked_results, flow, .. }: &Finished) -
         (count, _) => format!("{count} nodes"),
     };
     let mut text = format!("{} {}: {succeeded} succeeded", graph.id, graph.state);
-    text.extend(failure_counts(graph, flow).iter().map(|count| format!(", {count}")));
+    text.extend(failure_counts(graph).iter().map(|count| format!(", {count}")));
     text.extend(others);
     text.push_str(&time);
     text.push('\n');
-    text.push_str(&problem_lines(graph, flow));
-    text.extend(masked_results.as_ref().map(masking));
-    text
+    text + &problem_lines(graph)
 }
 
 /// Counts the instances that failed or expired, as in `2 failed` and `1 tolerated failure`. A parent whose sub-graph
 /// has a failure is not counted as a second one.
-pub(crate) fn failure_counts(graph: &GraphView, flow: &GraphFlow) -> Vec<String> {
+pub(crate) fn failure_counts(graph @ Graph { flow, .. }: &Graph) -> Vec<String> {
     let (failed, expired, excused) = (graph.nodes.failed, graph.nodes.expired, flow.tolerated + flow.failed_parents);
     let own = if excused > 0 && failed > 0 && expired > 0 {
         vec![((failed + expired).saturating_sub(excused), "failed or expired")]
@@ -77,25 +56,26 @@ pub(crate) fn approval(PendingView { graph, id, prompt, tokens, .. }: &PendingVi
 }
 
 /// A line about the pending approvals that `flow` does not list, if there are any.
-pub(crate) fn more_approvals(graph: &GraphView, flow: &GraphFlow) -> Option<String> {
+pub(crate) fn more_approvals(graph @ Graph { flow, .. }: &Graph) -> Option<String> {
     let more = (flow.approvals as usize).saturating_sub(flow.pending_approvals.len());
     (more > 0).then(|| format!("and {more} more; `antfarm node pending {}` lists them", graph.id))
 }
 
 /// The number of nodes that a graph skipped and succeeded without, such as an alert.
-pub(crate) fn not_needed(graph: &GraphView) -> u32 {
+pub(crate) fn not_needed(graph: &Graph) -> u32 {
     if graph.state == "succeeded" { graph.nodes.skipped } else { 0 }
 }
 
 /// A line that names the first instances in whose results a secret was masked.
-pub(crate) fn masking(MaskedResults { count, first }: &MaskedResults) -> String {
+fn masking(MaskedResults { count, first }: &MaskedResults) -> String {
     let results = if *count == 1 { "result" } else { "results" };
     format!("  masking changed the {results} of {}: a secret was replaced by ***\n", words::listed(first, *count))
 }
 
-/// Lists the first instances that failed, expired or need a decision, each with its reason.
-pub(crate) fn problem_lines(graph: &GraphView, flow: &GraphFlow) -> String {
-    let trouble = |trouble: &TroubleView, note: &str| {
+/// Lists the first instances that failed, expired or need a decision, each with its reason, and those whose result
+/// was masked.
+pub(crate) fn problem_lines(graph @ Graph { flow, .. }: &Graph) -> String {
+    let trouble = |trouble: &Trouble, note: &str| {
         let default_reason = if trouble.state == "expired" { "its deadline passed" } else { "no reason was recorded" };
         let why = excerpt::of_failure(trouble.reason.as_deref().unwrap_or(default_reason), &graph.id, &trouble.id);
         let why = why.replace('\n', "\n    ");
@@ -107,11 +87,12 @@ pub(crate) fn problem_lines(graph: &GraphView, flow: &GraphFlow) -> String {
     let more = (more > 0 && listed > 0)
         .then(|| format!("  and {more} more; `antfarm graph show {} --state failed` lists failures\n", graph.id));
     let tolerated = flow.tolerated_failures.iter().map(|one| trouble(one, " (optional, tolerated)"));
-    graph.troubles.iter().map(|one| trouble(one, "")).chain(tolerated).chain(more).collect()
+    let masked = graph.masked_results.as_ref().map(masking);
+    graph.troubles.iter().map(|one| trouble(one, "")).chain(tolerated).chain(more).chain(masked).collect()
 }
 
 /// The seconds from a graph's submission to its end, by the cluster's clock.
-pub(crate) fn seconds(graph: &GraphView) -> Option<f64> {
+pub(crate) fn seconds(graph: &Graph) -> Option<f64> {
     let begin: WallTime = graph.submitted_at.parse().ok()?;
     let end: WallTime = graph.finished_at.as_ref()?.parse().ok()?;
     #[expect(clippy::cast_precision_loss, reason = "for people")]
@@ -119,7 +100,7 @@ pub(crate) fn seconds(graph: &GraphView) -> Option<f64> {
 }
 
 /// The worst exit status among finished graphs.
-pub(crate) fn worst<'g>(graphs: impl IntoIterator<Item = &'g GraphView>) -> Exit {
+pub(crate) fn worst<'g>(graphs: impl IntoIterator<Item = &'g Graph>) -> Exit {
     let succeeded = graphs.into_iter().all(|graph| graph.state == "succeeded");
     if succeeded { Exit::Done } else { Exit::Failed }
 }

@@ -3,16 +3,15 @@
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
 
-use antfarm_client::views::{GraphFlow, GraphView};
-use antfarm_client::{Client, ClientError, GraphWatch, Seen};
+use antfarm_client::views::Graph;
+use antfarm_client::{Client, ClientError, Seen, Watch};
 use tokio::time::{Instant, sleep_until};
 
 use crate::console::Console;
-use crate::output::outcome::{self, Finished};
-use crate::output::{stalled, words};
+use crate::output::{outcome, stalled, words};
 
 /// Waits until a graph ends. An election only delays the wait.
-pub(crate) async fn until_ended(watch: GraphWatch, client: &Client, console: &Console) -> anyhow::Result<Finished> {
+pub(crate) async fn until_ended(watch: Watch, client: &Client, console: &Console) -> anyhow::Result<Graph> {
     let id = watch.graph().id.clone();
     let (counts, seen) = tokio::sync::watch::channel(watch.graph().nodes);
     let updates = watch_updates(watch, console, true, |watch, _| {
@@ -26,32 +25,32 @@ pub(crate) async fn until_ended(watch: GraphWatch, client: &Client, console: &Co
     Ok(finished(graph, client, console).await)
 }
 
-/// Asks the cluster which results of a finished graph had secrets masked, because a watch does not report this. A
-/// failed request only prints a warning, because the graph's outcome must determine the exit status.
-pub(crate) async fn finished(graph: GraphView, client: &Client, console: &Console) -> Finished {
-    let report = match client.graph_report(&graph.id).await {
-        Ok(report) => Some(report),
-        Err(ClientError::Refused(problem)) if problem.status == 404 => None, // the graph was removed
+/// Reads a finished graph again, because the response to a submission lacks its masked results and its `flow`. A failed
+/// request only prints a warning, because the graph's outcome must determine the exit status.
+pub(crate) async fn finished(mut graph: Graph, client: &Client, console: &Console) -> Graph {
+    match client.show_graph(&graph.id).await {
+        Ok(current) if current.number != graph.number => graph.archived = true, // its id has been used again
+        Ok(current) if current.finished_at == graph.finished_at => {
+            let warnings = std::mem::replace(&mut graph, current).warnings;
+            graph.warnings = warnings;
+        }
+        Ok(_) => {}                                                       // it has been retried
+        Err(ClientError::Refused(problem)) if problem.status == 404 => {} // it has been removed
         Err(error) => {
             console.notice(&format!("antfarm: warning: cannot check {} for masked results: {error}", graph.id));
-            None
         }
-    };
-    let is_replaced = report.as_ref().is_some_and(|report| report.details.graph.number != graph.number);
-    let is_archived = is_replaced || report.as_ref().is_some_and(|report| report.archived);
-    let (masked_results, flow) =
-        report.filter(|_| !is_replaced).map(|it| (it.masked_results, it.flow)).unwrap_or_default();
-    Finished { graph, masked_results, flow, is_archived }
+    }
+    graph
 }
 
 /// Waits until a graph ends, and calls `on_update` with each update and the watch. Progress is always shown on a
 /// terminal, and elsewhere only if `plain` is set.
 pub(crate) async fn watch_updates(
-    mut watch: GraphWatch,
+    mut watch: Watch,
     console: &Console,
     plain: bool,
-    mut on_update: impl FnMut(&GraphWatch, &Seen) -> anyhow::Result<()>,
-) -> anyhow::Result<GraphView> {
+    mut on_update: impl FnMut(&Watch, &Seen) -> anyhow::Result<()>,
+) -> anyhow::Result<Graph> {
     let shows_progress = plain || console.is_terminal();
     let mut draw_at = Some(Instant::now()).filter(|_| shows_progress && watch.graph().finished_at.is_none());
     let mut drawn_at = Instant::now();
@@ -61,7 +60,7 @@ pub(crate) async fn watch_updates(
         tokio::select! {
             biased; // poll the redraw first, so that a flood of updates cannot starve it
             () = at(draw_at) => {
-                console.progress(&line(watch.graph(), watch.flow(), console.shows_bar()));
+                console.progress(&line(watch.graph(), console.shows_bar()));
                 (draw_at, drawn_at) = (None, Instant::now());
             }
             seen = watch.next() => {
@@ -85,14 +84,14 @@ struct Announced {
 }
 
 impl Announced {
-    fn update(&mut self, watch: &GraphWatch, console: &Console) {
-        for pending in &watch.flow().pending_approvals {
+    fn update(&mut self, watch: &Watch, console: &Console) {
+        for pending in &watch.graph().flow.pending_approvals {
             if self.ids.insert(pending.id.clone()) {
                 console.info(&outcome::approval(pending));
             }
         }
         if !self.has_mentioned_more
-            && let Some(more) = outcome::more_approvals(watch.graph(), watch.flow())
+            && let Some(more) = outcome::more_approvals(watch.graph())
         {
             console.info(&more);
             self.has_mentioned_more = true;
@@ -109,7 +108,7 @@ async fn at(time: Option<Instant>) {
 }
 
 /// A graph's progress line.
-fn line(graph: &GraphView, flow: &GraphFlow, bar: bool) -> String {
+fn line(graph: &Graph, bar: bool) -> String {
     let nodes = &graph.nodes;
     let ended = nodes.succeeded + nodes.failed + nodes.expired + nodes.cancelled + nodes.skipped;
     let mut text = if bar { words::bar(ended.into(), nodes.total.into()) } else { String::new() };
@@ -124,7 +123,7 @@ fn line(graph: &GraphView, flow: &GraphFlow, bar: bool) -> String {
     for (count, what) in states.iter().filter(|(count, _)| *count > 0) {
         let _ = write!(text, ", {count} {what}"); // cannot fail
     }
-    if flow.cleaning_up {
+    if graph.flow.cleaning_up {
         text.push_str(", cleaning up");
     }
     if graph.state == "paused" {

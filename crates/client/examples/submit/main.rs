@@ -6,8 +6,8 @@ use antfarm_client::Client;
 async fn main() -> Result<(), Box<dyn std::error::Error>> {
     let client = Client::from_env()?;
     let graph = "{id: hello, nodes: {greet: {tool: echo, args: world}}}";
-    let submitted = client.submit(graph, "application/yaml").await?;
-    let graph = client.watch_submitted(submitted).ended().await?;
+    let submitted = client.submit_graph(graph, "application/yaml").await?;
+    let graph = client.watch_submission(submitted).ended().await?;
     println!("{} {}: {}", graph.id, graph.state, client.result_text("hello", "greet").await?);
     Ok(())
 }

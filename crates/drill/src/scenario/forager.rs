@@ -24,7 +24,7 @@ pub(super) async fn lose_forager(trial: &mut Trial<'_>) -> anyhow::Result<String
         Ok(())
     })
     .await?;
-    let (moved_after, state) = (since(start), session.queens.client.forager(&victim).await?.state);
+    let (moved_after, state) = (since(start), session.queens.client.show_forager(&victim).await?.state);
     session.canaries.start()?;
     trial.end_fault();
     Ok(format!("the forager became {state}, and its guarded task moved to the other one after {moved_after}"))

@@ -66,7 +66,7 @@ pub(super) async fn lose_disk(trial: &mut Trial<'_>) -> anyhow::Result<String> {
     let (before, queens, within) = (trial.before.clone(), trial.session.queens, trial.session.plan.recovery);
     let member = before.leader_id();
     let role = async || {
-        let redundancy = queens.at(before.followers(0)[0]).cluster_details().await?.redundancy;
+        let redundancy = queens.at(before.followers(0)[0]).find_cluster().await?.redundancy;
         redundancy.into_iter().flat_map(|all| all.members).find(|role| role.id == member).context("it is not a member")
     };
     let old = role().await?.generation;

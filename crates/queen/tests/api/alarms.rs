@@ -5,7 +5,7 @@ use std::time::Duration;
 use antfarm_api::AlarmName;
 use antfarm_api::views::Alarm;
 use antfarm_client::Ask;
-use antfarm_model::document::ManifestDocument;
+use antfarm_client::views::ToolDefinition;
 use antfarm_model::{CostClass, EffectClass, Enforcement, Manifest, Name, ProtocolLevel};
 use antfarm_protocol::{DiskReport, Extension, ForagerResources, Hello, Outcome, TaskResult};
 use antfarm_storage::LogEngine;
@@ -20,7 +20,7 @@ use crate::storage_failure::assigned;
 pub(crate) const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 pub(crate) async fn alarms(cluster: &Cluster, queen: usize) -> Vec<Alarm> {
-    cluster.client_of(&[queen]).cluster_status().await.expect("the queen responds").alarms
+    cluster.client_of(&[queen]).show_cluster().await.expect("the queen responds").alarms
 }
 
 async fn wait_for<T>(cluster: &Cluster, queen: usize, find: impl Fn(&[Alarm]) -> Option<T>) -> T {
@@ -60,7 +60,7 @@ async fn stalled_commits_make_readiness_checks_fail_on_all_queens() {
     let hold = |held| followers.iter().for_each(|id| cluster.engine(*id).hold(held));
     hold(true);
     let client = cluster.client_with_timeout(&[1, 2, 3], POLL_INTERVAL);
-    client.submit("{id: g, nodes: {a: {tool: echo}}}", "application/yaml").await.expect_err("nothing commits");
+    client.submit_graph("{id: g, nodes: {a: {tool: echo}}}", "application/yaml").await.expect_err("nothing commits");
     for queen in 1..=3 {
         assert!(wait_until_raised(&cluster, queen, AlarmName::CommitStalled, Some(queen)).await.critical);
         assert!(!is_ready(&cluster, queen).await);
@@ -132,7 +132,11 @@ async fn waiting_for_a_missing_tool_raises_an_alarm_but_waiting_for_a_busy_forag
     cluster.submit("queued").await;
     assert_eq!(alarms_later().await, []);
 
-    cluster.client().submit("{id: stuck, nodes: {a: {tool: noop}}}", "application/yaml").await.expect("it is valid");
+    cluster
+        .client()
+        .submit_graph("{id: stuck, nodes: {a: {tool: noop}}}", "application/yaml")
+        .await
+        .expect("it is valid");
     let [alarm] = &alarms_later().await[..] else { panic!("expected one alarm") };
     assert!(alarm.name() == AlarmName::WorkUnassigned && alarm.message.starts_with("stuck/a "), "{alarm:?}");
 }
@@ -142,7 +146,7 @@ async fn an_unknown_outcome_raises_an_alarm_until_an_operator_decides_it() {
     let cluster = Cluster::of(1, &[]).await;
     let echo = Manifest::new(Name::new("echo").expect("a name"), CostClass::Io);
     let echo = Manifest { effects: EffectClass::Irrevocable, retries: 0, ..echo };
-    cluster.client().put_tool(&ManifestDocument::from(&echo)).await.expect("it is valid");
+    cluster.client().define_tool(&ToolDefinition::new(&echo, None)).await.expect("it is valid");
     let (mut forager, _) = Forager::registered(&cluster, hello("f")).await;
     cluster.submit("g").await;
     let attempt = forager.receive_until(assigned).await;
@@ -150,7 +154,7 @@ async fn an_unknown_outcome_raises_an_alarm_until_an_operator_decides_it() {
     assert!(!wait_until_raised(&cluster, 1, AlarmName::DecisionNeeded, None).await.critical);
     cluster
         .client()
-        .decide("g", "a", &json!({"verdict": "fail", "fence": attempt.fence.0}))
+        .decide_node("g", "a", &json!({"verdict": "fail", "fence": attempt.fence.0}))
         .await
         .expect("it needs a decision");
     wait_until_cleared(&cluster, 1).await;
@@ -161,7 +165,7 @@ async fn a_request_raises_an_alarm_only_if_no_forager_could_ever_hold_it() {
     let cluster = Cluster::of(1, &LONG_LEASE).await;
     let submit = async |id: &str, cpus: u32| {
         let graph = format!("{{id: {id}, nodes: {{a: {{tool: echo, resources: {{cpus: {cpus}}}}}}}}}");
-        cluster.client().submit(graph, "application/yaml").await.expect("it is valid");
+        cluster.client().submit_graph(graph, "application/yaml").await.expect("it is valid");
     };
     submit("runs", 2).await;
     submit("queued", 2).await;
@@ -204,19 +208,19 @@ async fn a_foragers_full_disk_shows_in_its_status_and_raises_an_alarm_until_it_h
     let cluster = Cluster::of(1, &LONG_LEASE).await;
     let mut forager = Forager::connect_at_level(&cluster, 1, ProtocolLevel::V4).await;
     forager.send(Hello { draining: true, ..hello("f") }).await;
-    let is_shown = async || cluster.client().forager_status("f").await.expect("it has registered").disk_full;
+    let is_shown = async || cluster.client().show_forager("f").await.expect("it has registered").disk_full;
     forager.send_extension(&Extension::Disk(DiskReport { full: true })).await;
     let alarm = wait_until_raised(&cluster, 1, AlarmName::ForagerDiskFull, None).await;
     assert!(alarm.message.starts_with("forager f ") && is_shown().await, "{alarm:?}");
     cluster.submit("g").await;
     let change = cluster.client().explain("g", "a").await.expect("the node exists").change;
     assert_eq!(change.as_deref(), Some("free space on the disk of f, which then takes work again"));
-    cluster.client().cancel("g").await.expect("it runs");
+    cluster.client().cancel_graph("g", None).await.expect("it runs");
     let pinned = "{id: p, nodes: {a: {tool: echo, pin: f}}}";
-    cluster.client().submit(pinned, "application/yaml").await.expect("it is valid");
+    cluster.client().submit_graph(pinned, "application/yaml").await.expect("it is valid");
     let why = cluster.client().explain("p", "a").await.expect("the node exists").explanation;
     assert_eq!(why, "it is pinned to forager f, whose disk is full");
-    cluster.client().cancel("p").await.expect("it runs");
+    cluster.client().cancel_graph("p", None).await.expect("it runs");
     forager.send_extension(&Extension::Disk(DiskReport { full: false })).await;
     wait_until_cleared(&cluster, 1).await;
     assert!(!is_shown().await);

@@ -32,7 +32,7 @@ pub(crate) async fn pending(client: &Client, graph: Option<&str>) -> Vec<String>
 
 pub(crate) async fn approve(client: &Client, node: &str, value: &str) {
     let request = ApproveRequest { value: Some(JsonText::shared(value.into())), ..ApproveRequest::default() };
-    assert!(client.approve("g", node, &request).await.expect(node).new);
+    assert!(client.approve_node("g", node, &request).await.expect(node).new);
 }
 
 #[tokio::test(start_paused = true)]
@@ -42,7 +42,7 @@ async fn an_answer_is_validated_and_its_value_becomes_the_result() {
         "{id: g, nodes: {a: {approval: {prompt: A}}, early: {after: a, approval: {prompt: B}}, work: {tool: echo},
         sub: {after: work, graph: {nodes: {ask: {approval: {prompt: C, tokens: ci}}}}}}}";
     let client = cluster.client();
-    let warnings = client.submit(graph, YAML).await.expect("it is valid").graph.warnings;
+    let warnings = client.submit_graph(graph, YAML).await.expect("it is valid").graph.warnings;
     assert_eq!(warnings[0].path, "nodes.sub.graph.nodes.ask.approval.tokens");
     assert!(warnings[0].message.contains("uses no tokens"));
     let post = async |node: &str, body: &str| {
@@ -76,21 +76,23 @@ async fn only_a_named_token_answers_and_a_resent_answer_does_not_reach_the_next_
     let (client, ci) = (cluster.client(), cluster.client_as(&cluster.followers().await, &secret));
     let graph = "{id: g, nodes: {a: {approval: {prompt: A, tokens: [ci, typo]}},
         b: {after: a, approval: {prompt: B, tokens: bootstrap}}}}";
-    let warnings = client.submit(graph, YAML).await.expect("it is valid").graph.warnings;
+    let warnings = client.submit_graph(graph, YAML).await.expect("it is valid").graph.warnings;
     assert!(matches!(&warnings[..], [one] if one.message.contains("named typo")), "{warnings:?}");
     let forged = ApproveRequest { by: "ci".to_owned(), ..ApproveRequest::default() };
-    assert!(client.approve("g", "a", &forged).await.expect_err("another token").is_problem(ProblemType::Forbidden));
+    assert!(
+        client.approve_node("g", "a", &forged).await.expect_err("another token").is_problem(ProblemType::Forbidden)
+    );
 
     let mut reject = Ask::change(Method::POST, "/v1/graphs/g/nodes/a/reject");
     reject.headers.push((headers::IDEMPOTENCY_KEY, "hook-1".to_owned()));
     ci.ask(&reject).await.expect("it may answer");
-    let answer = client.node_report("g", "a").await.expect("it exists").flow.approval.and_then(|it| it.answer);
+    let answer = client.show_node("g", "a").await.expect("it exists").flow.approval.and_then(|it| it.answer);
     assert!(answer.is_some_and(|it| !it.approved && it.token.as_deref() == Some("ci")));
 
-    client.retry("g", &RetryRequest::default()).await.expect("it failed");
+    client.retry_graph("g", &RetryRequest::default()).await.expect("it failed");
     ci.ask(&reject).await.expect("it gets the first response");
     let late = RejectRequest { run: Some(1), ..RejectRequest::default() };
-    assert!(ci.reject("g", "a", &late).await.expect_err("another run").is_problem(ProblemType::Conflict));
+    assert!(ci.reject_node("g", "a", &late).await.expect_err("another run").is_problem(ProblemType::Conflict));
     assert_eq!(pending(&client, None).await, ["g/a"]);
 }
 
@@ -113,7 +115,7 @@ async fn approvals_and_decisions_are_paged_in_one_list() {
     let page = client.pending(None, &page).await.expect("it is served");
     assert_eq!((page.approvals, page.decisions, page.pending.len()), (4, 1, 1));
     assert_eq!(page.pending[0].fence, Some(attempt.fence.0));
-    client.cancel("h").await.expect("it runs");
+    client.cancel_graph("h", None).await.expect("it runs");
     assert_eq!(metric(&cluster, 1, "antfarm_pending_approvals").await, Some(3));
 }
 
@@ -123,15 +125,15 @@ async fn a_cancel_cleans_up_or_names_the_nodes_that_it_leaves_out() {
     let client = cluster.client();
     submit(&cluster, "{id: g, nodes: {a: {tool: echo}, undo: {after: a, when: always, tool: echo}}}").await;
     for (cleanup, advice) in [(None, "undo; to run such nodes"), (Some(true), "already cancelled")] {
-        let warnings = client.cancel_with("g", cleanup).await.expect("it exists").warnings;
+        let warnings = client.cancel_graph("g", cleanup).await.expect("it exists").warnings;
         assert!(warnings[0].message.contains(advice), "{warnings:?}");
     }
-    client.retry("g", &RetryRequest::default()).await.expect("it was cancelled");
-    assert_eq!(client.cancel_with("g", Some(true)).await.expect("it runs").warnings, []);
-    wait_for(async || client.node("g", "undo").await.ok().filter(|undo| undo.state == "ready")).await;
-    let flow = async || client.graph_report("g").await.map(|it| (it.flow.cleaning_up, it.flow.cleanup_left));
+    client.retry_graph("g", &RetryRequest::default()).await.expect("it was cancelled");
+    assert_eq!(client.cancel_graph("g", Some(true)).await.expect("it runs").warnings, []);
+    wait_for(async || client.show_node("g", "undo").await.ok().filter(|undo| undo.state == "ready")).await;
+    let flow = async || client.show_graph("g").await.map(|it| (it.flow.cleaning_up, it.flow.cleanup_left));
     assert_eq!(flow().await, Ok((true, 1)));
-    let stopped = client.cancel_with("g", Some(false)).await.expect("it cleans up");
+    let stopped = client.cancel_graph("g", Some(false)).await.expect("it cleans up");
     assert_eq!((stopped.state.as_str(), stopped.warnings.len(), flow().await), ("cancelled", 0, Ok((false, 1))));
 }
 
@@ -140,8 +142,8 @@ async fn below_level_3_a_cancel_with_clean_up_is_refused() {
     let cluster = Cluster::with_levels(&[FeatureLevel::V2], &[]).await;
     let client = cluster.client();
     cluster.submit("g").await;
-    let problem = refused(client.cancel_with("g", Some(true)).await).expect_err("level 2");
+    let problem = refused(client.cancel_graph("g", Some(true)).await).expect_err("level 2");
     assert_eq!(problem.problem_type(), ProblemType::FeatureLevelTooLow);
-    assert_eq!(client.graph("g").await.expect("it exists").state, "running");
-    assert_eq!(client.cancel_with("g", Some(false)).await.expect("it runs").state, "cancelled");
+    assert_eq!(client.show_graph("g").await.expect("it exists").state, "running");
+    assert_eq!(client.cancel_graph("g", Some(false)).await.expect("it runs").state, "cancelled");
 }

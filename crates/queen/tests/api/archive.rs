@@ -28,7 +28,7 @@ async fn start(queens: usize, overrides: &[(&str, &str)]) -> (Cluster, MemoryBac
 
 async fn finish(cluster: &Cluster, id: &str) {
     cluster.submit(id).await;
-    cluster.client().cancel(id).await.expect("it exists");
+    cluster.client().cancel_graph(id, None).await.expect("it exists");
 }
 
 async fn graph_count(cluster: &Cluster) -> usize {
@@ -40,7 +40,7 @@ async fn archived(cluster: &Cluster) -> Vec<String> {
     wait_for(async || (graph_count(cluster).await == 0).then_some(())).await;
     let (mut page, mut all) = (Page { limit: Some(1), ..Page::first() }, Vec::new());
     loop {
-        let list = cluster.client().archived_graphs(&page, None).await.expect("it is readable");
+        let list = cluster.client().list_archived_graphs(&page, None).await.expect("it is readable");
         all.extend(list.graphs.iter().map(|graph| format!("{}@{}", graph.id, graph.number)));
         page.after = list.next;
         if page.after.is_none() {
@@ -77,14 +77,14 @@ async fn an_archived_graph_reads_as_before_without_its_forager_and_its_objects()
         for path in paths.split(' ').chain([&*log]) {
             views.push(read(&cluster.client(), &format!("/v1/graphs/g/{path}")).await.expect(path).text());
         }
-        (views, cluster.client().graph_report("g").await.expect("it exists"))
+        (views, cluster.client().show_graph("g").await.expect("it exists"))
     };
     let (before, current) = views().await;
     assert_eq!(archived(&cluster).await, ["g@1"]);
     wait_for(async || keys(&backend, "/graphs/").is_empty().then_some(())).await;
-    let (after, report) = views().await;
-    assert_eq!((after, report.details), (before, current.details));
-    assert!(report.archived && !current.archived);
+    let (after, mut report) = views().await;
+    assert!(std::mem::take(&mut report.archived));
+    assert_eq!((after, report), (before, current));
     assert_eq!(get(&cluster, 1, "/v1/graphs/g/nodes/a/explain").await.status(), 200);
     for request in [Request::post("/v1/graphs/g/retry"), Request::get("/v1/graphs/g/nodes/a/files")] {
         assert_refused(send(&cluster, 1, request, "").await, "not-found", "archived").await;
@@ -100,7 +100,7 @@ async fn an_id_means_its_latest_graph_and_a_number_selects_an_earlier_one() {
         sleep(Duration::from_secs(8)).await;
     }
     assert_eq!(archived(&cluster).await, ["g@2", "g@1"]);
-    let number = async |id| refused(cluster.client().graph(id).await).map(|it| it.number).map_err(|it| it.status);
+    let number = async |id| refused(cluster.client().show_graph(id).await).map(|it| it.number).map_err(|it| it.status);
     assert_eq!(number("g").await, Ok(2));
     finish(&cluster, "g").await;
     for (id, expected) in [("g", Ok(3)), ("g@3", Ok(3)), ("g@1", Ok(1)), ("g@4", Err(404)), ("g@", Err(404))] {
@@ -122,12 +122,12 @@ async fn a_large_archived_graph_is_loaded_once_for_several_requests_and_then_fre
     let (cluster, backend) = start(1, &[]).await;
     let node = format!(r#"{{"tool": "echo", "args": ["{}"]}}"#, "x".repeat(400_000));
     let graph = format!(r#"{{"id": "g", "nodes": {{"a": {node}, "b": {node}, "c": {node}}}}}"#);
-    cluster.client().submit(graph, "application/json").await.expect("it is valid");
-    cluster.client().cancel("g").await.expect("it exists");
+    cluster.client().submit_graph(graph, "application/json").await.expect("it is valid");
+    cluster.client().cancel_graph("g", None).await.expect("it exists");
     archived(&cluster).await;
-    let first = cluster.client().graph("g").await.expect("it is archived");
+    let first = cluster.client().show_graph("g").await.expect("it is archived");
     backend.delete(&keys(&backend, ".0")).await.expect("it is available");
-    assert_eq!(cluster.client().graph("g").await, Ok(first));
+    assert_eq!(cluster.client().show_graph("g").await, Ok(first));
     sleep(Duration::from_secs(61)).await;
     assert_refused(get(&cluster, 1, "/v1/graphs/g").await, "files-gone", "lacks the object").await;
 }
@@ -141,10 +141,10 @@ async fn a_retry_or_a_deletion_during_the_write_discards_the_batch() {
     until_uncommitted_page(&backend).await;
     let void = keys(&backend, "archive/");
     assert_eq!(send(&cluster, 1, Request::post("/v1/graphs/retried/retry"), "").await.status(), 200);
-    cluster.client().cancel("retried").await.expect("it runs again");
+    cluster.client().cancel_graph("retried", None).await.expect("it runs again");
     cluster.client().delete_graph("deleted").await.expect("it is not archived yet");
     assert_eq!(archived(&cluster).await, ["retried@1", "kept@3"]);
-    assert_eq!(cluster.client().graph_report("retried").await.expect("it is archived").details.run, 2);
+    assert_eq!(cluster.client().show_graph("retried").await.expect("it is archived").run(), 2);
     assert!(backend.keys().iter().all(|key| !void.contains(key)));
 }
 
@@ -157,7 +157,7 @@ async fn the_batch_of_a_deposed_leader_is_never_listed_and_expires_with_the_rest
     assert_eq!(archived(&cluster).await, ["g@1"]);
     assert_eq!(keys(&backend, ".page").len(), 2);
     wait_for(async || (keys(&backend, "archive/") == keys(&backend, ".head")).then_some(())).await;
-    assert!(cluster.client().graph("g").await.is_err_and(|error| error.is_not_found()));
+    assert!(cluster.client().show_graph("g").await.is_err_and(|error| error.is_not_found()));
     finish(&cluster, "h").await;
     assert_eq!(archived(&cluster).await, ["h@2"]);
 }
@@ -173,8 +173,8 @@ async fn during_an_outage_retention_waits_and_a_full_state_refuses_graphs_until_
     assert_refused(get(&cluster, 1, "/v1/graphs/old").await, "store-unavailable", "archive").await;
     let add = async |id: usize| {
         let graph = format!("{{id: g{id}, nodes: {{a: {{tool: echo, args: [{}]}}}}}}", "x".repeat(100_000));
-        refused(cluster.client().submit(graph, "application/yaml").await)?;
-        refused(cluster.client().cancel(&format!("g{id}")).await)
+        refused(cluster.client().submit_graph(graph, "application/yaml").await)?;
+        refused(cluster.client().cancel_graph(&format!("g{id}"), None).await)
     };
     let mut accepted = 0;
     while accepted < 20 && add(accepted).await.is_ok() {
@@ -251,7 +251,7 @@ async fn changes_survive_an_outage_and_a_failover_and_only_operators_read_them()
         Cluster::starting_with_store(&levels, &[], Some(BOOTSTRAP), Some(&backend)).await.with_echo().await;
     let ci = cluster.client_as(&[1, 2, 3], &create(&cluster, "ci", TokenRole::Submit, None).await);
     cluster.submit("g").await;
-    ci.cancel("g").await.expect("it exists");
+    ci.cancel_graph("g", None).await.expect("it exists");
     cluster.stop(cluster.leader().await).await;
     backend.set_available(true);
     let first = Page::first();
@@ -276,13 +276,13 @@ async fn a_graph_that_spans_several_blocks_is_archived_beside_others_and_read_wh
     let (client, text) = (cluster.client(), "x".repeat(450_000));
     let nodes: Vec<_> = (0..20).map(|n| format!(r#""n{n}": {{"tool": "echo", "args": "{text}"}}"#)).collect();
     let graph = format!(r#"{{"id": "large", "nodes": {{{}}}}}"#, nodes.join(","));
-    client.submit(graph, "application/json").await.expect("it fits");
+    client.submit_graph(graph, "application/json").await.expect("it fits");
     finish(&cluster, "before").await;
-    client.cancel("large").await.expect("it exists");
+    client.cancel_graph("large", None).await.expect("it exists");
     finish(&cluster, "after").await;
     assert_eq!(archived(&cluster).await.len(), 3);
     assert_eq!(keys(&backend, ".1").len(), 1, "a second block");
     for (id, nodes) in [("before", 1), ("large", 20), ("after", 1)] {
-        assert_eq!(client.nodes_with_flow(id, None, &Page::first()).await.expect(id).nodes.len(), nodes);
+        assert_eq!(client.list_nodes(id, None, &Page::first()).await.expect(id).nodes.len(), nodes);
     }
 }

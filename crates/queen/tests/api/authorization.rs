@@ -127,7 +127,7 @@ async fn unknown_paths_unsupported_methods_and_stale_reads_require_a_token() {
 #[tokio::test(start_paused = true)]
 async fn a_member_certificate_grants_access_only_to_peer_status_routes() {
     let cluster = Cluster::with_auth(THREE_QUEENS, &[]).await;
-    let members = cluster.client().cluster().await.expect("it responds").members;
+    let members = cluster.client().show_cluster().await.expect("it responds").members;
     assert!(members.iter().all(|member| member.reachable), "{members:?}");
     let (member, others) = (Identity::Queen(2), [Identity::Queen(4), Identity::Forager("2".to_owned())]);
     let status = async |identity, request| send(&cluster, 1, Some(identity), request).await.status();

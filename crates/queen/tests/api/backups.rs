@@ -49,7 +49,7 @@ async fn backups_continue_after_a_failover_and_only_the_newest_are_kept() {
     let kept = [next_backup(&cluster, &backend).await, next_backup(&cluster, &backend).await];
     wait_for(async || (verified(&cluster, &backend).await == kept).then_some(())).await;
 
-    let (list, queen) = (cluster.client().backups().await.expect("a list"), cluster.leader().await);
+    let (list, queen) = (cluster.client().list_backups().await.expect("a list"), cluster.leader().await);
     assert_eq!(list.newest().map(|it| (it.index, it.graphs)), Some((kept[1].index.0, Some(1))));
     assert_eq!(metric(&cluster, queen, "antfarm_backups").await, Some(2));
     assert_eq!(metric(&cluster, queen, "antfarm_backup_age_seconds").await, Some(0));
@@ -123,7 +123,7 @@ async fn the_first_backup_of_a_new_cluster_counts_a_forager_that_joins_later() {
     let backend = MemoryBackend::default();
     let cluster = Cluster::with_store(1, &backend, &[("store.url", "file:///injected"), ("backup.every", "1h")]).await;
     let index_with = async |foragers| {
-        let list = cluster.client().backups().await.expect("a list");
+        let list = cluster.client().list_backups().await.expect("a list");
         list.newest().filter(|newest| newest.foragers == Some(foragers)).map(|newest| newest.index)
     };
     let first = wait_for(async || index_with(0).await).await;
@@ -241,7 +241,7 @@ async fn a_backup_download_that_the_queen_abandons_ends_as_an_error() {
     for number in 0..12 {
         let nodes = serde_json::json!({"a": {"tool": "echo", "args": {"text": "x".repeat(400_000)}}});
         let graph = serde_json::json!({"id": format!("g{number}"), "nodes": nodes});
-        client.submit(graph.to_string(), "application/json").await.expect("it is valid");
+        client.submit_graph(graph.to_string(), "application/json").await.expect("it is valid");
     }
     for (stall_s, is_complete) in [(0, true), (61, false)] {
         let body = get(&cluster, 1, "/v1/cluster/backup").await.into_body();
@@ -259,7 +259,7 @@ async fn a_download_that_takes_the_working_memory_delays_automatic_backups_and_t
     for number in 0..10 {
         let nodes = serde_json::json!({"a": {"tool": "echo", "args": "x".repeat(400_000)}});
         let graph = serde_json::json!({"id": format!("g{number}"), "nodes": nodes});
-        cluster.client().submit(graph.to_string(), "application/json").await.expect("it is valid");
+        cluster.client().submit_graph(graph.to_string(), "application/json").await.expect("it is valid");
     }
     next_backup(&cluster, &backend).await;
     let download = get(&cluster, 1, "/v1/cluster/backup").await;

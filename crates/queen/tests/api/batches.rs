@@ -27,26 +27,34 @@ async fn submit(cluster: &Cluster, graphs: &[String]) -> Result<SubmittedBatch, 
 }
 
 async fn ids(cluster: &Cluster) -> Vec<String> {
-    cluster.client().graphs(&Page::first()).await.expect("listed").graphs.into_iter().map(|graph| graph.id).collect()
+    cluster
+        .client()
+        .list_graphs(&Page::first())
+        .await
+        .expect("listed")
+        .graphs
+        .into_iter()
+        .map(|graph| graph.id)
+        .collect()
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_batch_adds_its_new_graphs_in_order_and_locates_their_warnings() {
     let cluster = Cluster::of(1, &[]).await;
-    cluster.client().submit(echo("old"), "application/json").await.expect("valid");
+    cluster.client().submit_graph(echo("old"), "application/json").await.expect("valid");
     let graphs = [echo("z"), echo("old"), graph("shell", &json!({"run": "true"}))];
     let batch = submit(&cluster, &graphs).await.expect("valid");
     assert_eq!(batch.created, 2);
     assert_eq!(batch.warnings.iter().map(|warning| &warning.path).collect::<Vec<_>>(), ["graphs[2].nodes.a.run"]);
     assert_eq!(ids(&cluster).await, ["old", "z", "shell"]);
 
-    cluster.client().cancel("z").await.expect("it runs");
+    cluster.client().cancel_graph("z", None).await.expect("it runs");
     cluster.client().delete_graph("z").await.expect("it has ended");
     let SubmittedBatch { created, warnings, .. } = submit(&cluster, &graphs).await.expect("identical");
     assert_eq!((created, warnings[1].path.as_str()), (0, "graphs[0].id"));
     assert!(warnings[1].message.contains("ended and been removed"), "{warnings:?}");
     assert_eq!(submit(&cluster, &[]).await.expect("empty").created, 0);
-    assert_eq!(cluster.client().graph("shell").await.expect("it exists").state, "running");
+    assert_eq!(cluster.client().show_graph("shell").await.expect("it exists").state, "running");
 }
 
 #[tokio::test(start_paused = true)]

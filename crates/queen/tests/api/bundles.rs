@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use antfarm_api::views::{BundleView, GraphView};
+use antfarm_api::views::{BundleView, Graph};
 use antfarm_model::FeatureLevel;
 use antfarm_storage::LogEngine;
 use antfarm_store::MemoryBackend;
@@ -65,7 +65,7 @@ async fn a_bundle_is_part_of_the_identity_of_a_graph_and_of_its_request_key() {
     assert_eq!(submit("d", &first).await.status(), 200);
     assert_refused(submit("c", &second).await, "key-reused", "").await;
     assert_refused(submit("e", &second).await, "conflict", "").await;
-    assert_eq!(cluster.client().graph_report("g").await.expect("it exists").bundle, Some(first.clone()));
+    assert_eq!(cluster.client().show_graph("g").await.expect("it exists").bundle, Some(first.clone()));
     for queen in 1..=3 {
         let stored = bytes(get(&cluster, queen, &format!("/v1/bundles/{first}")).await).await.expect("it is in use");
         assert_eq!(antfarm_files::bundle_digest(&stored).to_string(), first);
@@ -83,9 +83,9 @@ async fn a_new_bundle_changes_a_schedule_and_its_runs() {
         let applied = json::<Value>(put_schedule(&cluster, &format!("?bundle={digest}"), WITH_FILES).await).await;
         assert_eq!(applied.expect("it is valid")["changed"], is_changed);
     }
-    assert_eq!(cluster.client().schedule_report("s").await.expect("it exists").bundle, Some(second.clone()));
+    assert_eq!(cluster.client().show_schedule("s").await.expect("it exists").bundle, Some(second.clone()));
     let run: Value = json(post(&cluster, 1, "/v1/schedules/s/trigger", "").await).await.expect("it exists");
-    let graph = cluster.client().graph_report(run["graph"].as_str().expect("an id")).await.expect("it has started");
+    let graph = cluster.client().show_graph(run["graph"].as_str().expect("an id")).await.expect("it has started");
     assert_eq!(graph.bundle, Some(second));
 }
 
@@ -203,7 +203,7 @@ async fn without_a_store_outputs_are_refused_unless_the_graph_or_schedule_was_al
     cluster.stop(1).await;
     cluster.options(1).set_store_backend(None);
     cluster.start(1).await;
-    cluster.client().graph("g").await.expect("the queen leads again");
+    cluster.client().show_graph("g").await.expect("the queen leads again");
 
     assert_eq!(post(&cluster, 1, "/v1/graphs", WITH_OUTPUTS).await.status(), 200);
     assert_eq!(put_schedule(&cluster, "", WITH_OUTPUTS).await.status(), 200);
@@ -217,7 +217,7 @@ async fn the_store_and_the_shell_are_checked_after_many_other_kinds_of_node() {
     let cluster = Cluster::with_store(1, &MemoryBackend::default(), &[]).await;
     let pinned: Vec<_> = (0..300).map(|at| format!("n{at}: {{tool: echo, pin: f{at}}}")).collect();
     let graph = format!("{{id: g, nodes: {{{}, y: {{run: ls}}, z: {{run: ls, outputs: out}}}}}}", pinned.join(", "));
-    let warnings = cluster.client().submit(graph, "application/yaml").await.expect("it is valid").graph.warnings;
+    let warnings = cluster.client().submit_graph(graph, "application/yaml").await.expect("it is valid").graph.warnings;
     assert_eq!(warnings.iter().map(|warning| &warning.path).collect::<Vec<_>>(), ["nodes.z.outputs", "nodes.y.run"]);
 }
 
@@ -226,7 +226,7 @@ async fn a_submission_with_outputs_warns_until_a_forager_has_the_store() {
     let backend = MemoryBackend::default();
     let cluster = Cluster::with_store(1, &backend, &[]).await;
     let warns = async || {
-        let view: GraphView = json(post(&cluster, 1, "/v1/graphs", WITH_OUTPUTS).await).await.expect("it is valid");
+        let view: Graph = json(post(&cluster, 1, "/v1/graphs", WITH_OUTPUTS).await).await.expect("it is valid");
         view.warnings.iter().any(|warning| warning.path == "nodes.a.outputs")
     };
     assert!(warns().await);

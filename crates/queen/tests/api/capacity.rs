@@ -1,7 +1,7 @@
 //! A shortage of memory or disk refuses submissions, then suspends assignments. Both resume when the shortage ends.
 
 use antfarm_api::{AlarmName, ProblemType, Reason};
-use antfarm_client::{Problem, Submitted};
+use antfarm_client::{Problem, SubmittedGraph};
 use antfarm_model::FeatureLevel;
 use antfarm_protocol::{AttemptRef, FailureKind, Hello, JsonText, Outcome, QueenMessage, TaskResult};
 use antfarm_queen::Size;
@@ -17,8 +17,8 @@ use crate::forager::{Forager, hello};
 use crate::producer::{send, wait_for};
 use crate::storage_failure::assigned;
 
-async fn submit(cluster: &Cluster, id: &str, nodes: Value) -> Result<Submitted, Problem> {
-    refused(cluster.client().submit(json!({"id": id, "nodes": nodes}).to_string(), "application/json").await)
+async fn submit(cluster: &Cluster, id: &str, nodes: Value) -> Result<SubmittedGraph, Problem> {
+    refused(cluster.client().submit_graph(json!({"id": id, "nodes": nodes}).to_string(), "application/json").await)
 }
 
 /// Builds ten nodes whose arguments total `kib` KiB.
@@ -55,7 +55,7 @@ async fn concurrent_uploads_cannot_exceed_the_state_size_limit() {
     submit(&cluster, first, nodes(221)).await.expect_err("it differs");
     assert!(cluster.engine(1).log_bytes() < logged + 1_024, "the log has the answer, but not the graph");
 
-    cluster.client().cancel(first).await.expect("cancel works");
+    cluster.client().cancel_graph(first, None).await.expect("cancel works");
     cluster.client().delete_graph(first).await.expect("delete works");
     submit(&cluster, "next", nodes(220)).await.expect("there is room at once");
 }
@@ -114,7 +114,7 @@ async fn on_a_full_disk_the_log_is_purged_as_soon_as_there_is_room_for_a_snapsho
         assert_eq!(cluster.engine(1).log_bytes() < 1_000, is_purged);
     }
     cluster.cut_power().await;
-    cluster.client().graph("g").await.expect("the snapshot has it");
+    cluster.client().show_graph("g").await.expect("the snapshot has it");
 }
 
 #[tokio::test(start_paused = true)]
@@ -134,7 +134,7 @@ async fn a_sub_graph_without_room_waits_alone_and_fails_if_it_can_never_fit() {
     submit(&cluster, "filler", nodes(500)).await.expect("it fits");
     assert_eq!(start("waits", 3_000).await.reason(), Reason::OutOfCapacity);
     assert_eq!(start("small", 1).await.reason(), Reason::RunsSubGraph, "it does not wait for the other's next try");
-    client.cancel("filler").await.expect("it exists");
+    client.cancel_graph("filler", None).await.expect("it exists");
     client.delete_graph("filler").await.expect("it has ended");
     wait_for(async || client.explain("waits", "o").await.ok().filter(|it| it.reason() == Reason::RunsSubGraph)).await;
 }
@@ -145,8 +145,8 @@ async fn a_graph_whose_oversized_sub_graphs_fill_the_state_with_failures_fails_a
     let child = json!({"nodes": {"a": {"tool": "echo", "array": {"count": 100_000}}}});
     submit(&cluster, "g", json!({"o": {"array": {"count": 15_000}, "graph": child}})).await.expect("it fits");
     let client = cluster.client();
-    wait_for(async || client.graph("g").await.ok().filter(|it| it.state == "failed")).await;
-    let troubles = client.graph("g").await.expect("it exists").troubles;
+    wait_for(async || client.show_graph("g").await.ok().filter(|it| it.state == "failed")).await;
+    let troubles = client.show_graph("g").await.expect("it exists").troubles;
     assert!(troubles[4].reason.as_ref().is_some_and(|why| why.starts_with("the graph needs about")), "{troubles:?}");
     assert_eq!(client.explain("g", "o[14999]").await.expect("it exists").state, "skipped");
     submit(&cluster, "other", nodes(10)).await.expect("there is still room");
@@ -180,7 +180,7 @@ async fn large_results_fail_only_their_own_graph_which_continues_under_a_higher_
         }
         open = assignments(&mut forager).await;
     }
-    wait_for(async || client.graph("large").await.ok().filter(|it| it.state == "failed")).await;
+    wait_for(async || client.show_graph("large").await.ok().filter(|it| it.state == "failed")).await;
     let failed = client.explain("large", "a").await.expect("it exists");
     assert!(failed.explanation.contains("about 6 MiB") && failed.explanation.contains("is 2 MiB"), "{failed:?}");
     let alarm = wait_until_raised(&cluster, 1, AlarmName::Quota, Some(1)).await;
@@ -201,7 +201,7 @@ async fn a_graph_whose_first_results_are_its_largest_waits_for_the_room_of_a_fin
     let settings = [("limits.state_bytes", "4MiB"), ("lease.ttl", "10m"), ("lease.heartbeat", "1m")];
     let cluster = Cluster::of(1, &settings).await;
     submit(&cluster, "filler", nodes(3_600)).await.expect("it fits");
-    cluster.client().cancel("filler").await.expect("it runs");
+    cluster.client().cancel_graph("filler", None).await.expect("it runs");
     let (mut forager, _) = Forager::registered(&cluster, Hello { slots: 4, ..hello("f") }).await;
     submit(&cluster, "skewed", json!({"a": {"tool": "echo", "array": {"count": 100}}})).await.expect("it fits");
     let mut work = async || {
@@ -225,7 +225,7 @@ async fn a_graph_whose_first_results_are_its_largest_waits_for_the_room_of_a_fin
     client.delete_graph("filler").await.expect("it has ended");
     sleep(2 * POLL_INTERVAL).await;
     work().await;
-    assert_eq!(client.graph("skewed").await.expect("it exists").state, "succeeded");
+    assert_eq!(client.show_graph("skewed").await.expect("it exists").state, "succeeded");
 }
 
 #[tokio::test(start_paused = true)]
@@ -240,15 +240,15 @@ async fn a_larger_graph_that_is_stopping_does_not_keep_a_hopeless_one_from_faili
     submit(&cluster, "stopping", stopping).await.expect("it fits");
     forager.receive_until(assigned).await;
     let client = cluster.client();
-    client.cancel("stopping").await.expect("it runs");
+    client.cancel_graph("stopping", None).await.expect("it runs");
     submit(&cluster, "hopeless", json!({"a": {"tool": "echo", "array": {"count": 100}}})).await.expect("it fits");
     for _ in 0..25 {
         for attempt in assignments(&mut forager).await {
             succeed(&mut forager, attempt, 60_000).await;
         }
     }
-    assert_eq!(client.graph("hopeless").await.expect("it exists").state, "failed");
-    assert_eq!(client.graph("stopping").await.expect("it exists").finished_at, None);
+    assert_eq!(client.show_graph("hopeless").await.expect("it exists").state, "failed");
+    assert_eq!(client.show_graph("stopping").await.expect("it exists").finished_at, None);
     let alarm = wait_until_raised(&cluster, 1, AlarmName::Quota, Some(1)).await;
     assert!(alarm.message.contains("graph stopping takes"), "{alarm:?}");
 }
@@ -268,7 +268,7 @@ async fn a_state_far_above_the_limit_does_not_grow_and_can_be_emptied() {
         let (request, body) = (Request::post("/v1/graphs/asks/nodes/a/approve"), json!({"value": "x".repeat(bytes)}));
         assert_eq!(send(&cluster, 1, request, body.to_string()).await.status(), status);
     }
-    cluster.client().cancel("filler").await.expect("cancel works");
+    cluster.client().cancel_graph("filler", None).await.expect("cancel works");
     cluster.client().delete_graph("filler").await.expect("delete works");
     forager.receive_until(assigned).await;
 }
@@ -291,6 +291,6 @@ async fn a_scheduled_run_that_can_never_fit_fails_with_the_reason() {
     let schedule = "{cron: '0 0 1 1 *', graph: {nodes: {a: {tool: echo, array: {count: 100000}}}}}";
     assert_eq!(send(&cluster, 1, Request::put("/v1/schedules/s"), schedule).await.status(), 201);
     send(&cluster, 1, Request::post("/v1/schedules/s/trigger"), "").await;
-    let report = async || format!("{:?}", cluster.client().schedule_report("s").await);
+    let report = async || format!("{:?}", cluster.client().show_schedule("s").await);
     wait_for(async || report().await.find("alone needs 26 MiB")).await;
 }

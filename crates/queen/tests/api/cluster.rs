@@ -3,10 +3,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use antfarm_client::views::{ClusterView, GraphView};
+use antfarm_client::views::{self, Graph, ToolDefinition};
 use antfarm_client::{Answer, Ask, Client, ClientError, Problem};
 use antfarm_env::{Env, Identity, Net};
-use antfarm_model::document::ManifestDocument;
 use antfarm_model::{CostClass, FeatureLevel, Manifest, Name, TokenHash};
 use antfarm_queen::{Queen, QueenConfig, QueenHandle, QueenOptions};
 use antfarm_replication::SystemRuntime;
@@ -79,7 +78,7 @@ impl Cluster {
     /// Waits for a leader, and declares the tool `echo`.
     pub(crate) async fn with_echo(self) -> Self {
         let manifest = Manifest::new(Name::new("echo").expect("a name"), CostClass::Io);
-        self.client().put_tool(&ManifestDocument::from(&manifest)).await.expect("a leader is elected");
+        self.client().define_tool(&ToolDefinition::new(&manifest, None)).await.expect("a leader is elected");
         self
     }
 
@@ -164,7 +163,7 @@ impl Cluster {
     pub(crate) async fn leader(&self) -> usize {
         let began = Instant::now();
         loop {
-            let view: ClusterView = self.client().cluster().await.expect("a queen answers");
+            let view: views::Cluster = self.client().show_cluster().await.expect("a queen answers");
             if let Some(leader) = view.leader {
                 return usize::try_from(leader).expect("ids are small");
             }
@@ -300,9 +299,9 @@ impl Cluster {
     }
 
     /// Submits a graph with one `echo` node, `a`. It stays ready until a test registers a forager.
-    pub(crate) async fn submit(&self, id: &str) -> GraphView {
+    pub(crate) async fn submit(&self, id: &str) -> Graph {
         let document = format!("{{\"id\": \"{id}\", \"nodes\": {{\"a\": {{\"tool\": \"echo\", \"args\": [1]}}}}}}");
-        self.client().submit(document, "application/json").await.expect("it is valid").graph
+        self.client().submit_graph(document, "application/json").await.expect("it is valid").graph
     }
 }
 

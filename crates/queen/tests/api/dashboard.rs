@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use antfarm_api::views::{GraphPage, History, NodeView, Overview, OverviewDetails, Progress, Structure, Timeline};
+use antfarm_api::views::{ClusterOverview, GraphList, GraphProgress, History, Node, Structure, Timeline};
 use antfarm_api::{AttemptState, DrillState, InstanceState, Role, TokenRole};
 use antfarm_model::DrillId;
 use antfarm_protocol::{Hello, JsonText, Outcome, TaskResult};
@@ -25,7 +25,7 @@ async fn get<T: DeserializeOwned>(cluster: &Cluster, queen: usize, path: &str) -
 
 async fn submit(cluster: &Cluster, nodes: &str) {
     let document = format!(r#"{{"id": "g", "nodes": {{{nodes}}}}}"#);
-    cluster.client().submit(document, "application/json").await.expect("it is valid");
+    cluster.client().submit_graph(document, "application/json").await.expect("it is valid");
 }
 
 async fn succeed(forager: &mut Forager, result: &str) {
@@ -69,7 +69,7 @@ async fn the_overview_marks_stopped_members_unreachable_and_shows_no_leader_afte
     let (leader, followers) = (cluster.leader().await, cluster.followers().await);
     cluster.stop(followers[0]).await;
     sleep(PEER_POLL_WAIT).await;
-    let overview: Overview = get(&cluster, followers[1], "/v1/cluster/overview").await;
+    let overview: ClusterOverview = get(&cluster, followers[1], "/v1/cluster/overview").await;
     assert_eq!((overview.leader, overview.role, overview.token), (Some(leader as u64), TokenRole::Operate, None));
     let member = |id: usize| &overview.members[id - 1];
     assert_eq!((member(leader).role, member(leader).lag_entries), (Role::Leader, Some(0)));
@@ -77,7 +77,7 @@ async fn the_overview_marks_stopped_members_unreachable_and_shows_no_leader_afte
     assert_eq!((member(followers[0]).reachable, member(followers[0]).lag_entries), (false, None));
     cluster.stop(leader).await;
     sleep(PEER_POLL_WAIT).await;
-    let alone: Overview = get(&cluster, followers[1], "/v1/cluster/overview").await;
+    let alone: ClusterOverview = get(&cluster, followers[1], "/v1/cluster/overview").await;
     assert_eq!((alone.leader, alone.members.iter().filter(|member| member.reachable).count()), (None, 1));
 }
 
@@ -88,7 +88,7 @@ async fn the_overview_and_the_diagnostics_show_adaptive_timeouts() {
     cluster.options(follower).adaptive_timeouts = true;
     cluster.restart_with(follower, |_| {}).await;
     sleep(PEER_POLL_WAIT).await;
-    let OverviewDetails { silence_limit_ms, .. } = get(&cluster, follower, "/v1/cluster/overview").await;
+    let ClusterOverview { silence_limit_ms, .. } = get(&cluster, follower, "/v1/cluster/overview").await;
     assert!(matches!(silence_limit_ms, Some(139..250)), "{silence_limit_ms:?}");
     for queen in 1..=3 {
         let configuration = cluster.client_of(&[queen]).diagnostics().await.expect("served").configuration;
@@ -127,8 +127,8 @@ async fn the_graph_list_can_be_searched_and_paged_oldest_or_newest_first() {
     }
     for (order, expected) in [("oldest", ["etl-1", "ETL-2", "my-etl"]), ("newest", ["my-etl", "ETL-2", "etl-1"])] {
         let path = format!("/v1/graphs?search=Etl&order={order}&limit=2");
-        let first: GraphPage = get(&cluster, 1, &path).await;
-        let last: GraphPage = get(&cluster, 1, &format!("{path}&after={}", first.next.expect("more"))).await;
+        let first: GraphList = get(&cluster, 1, &path).await;
+        let last: GraphList = get(&cluster, 1, &format!("{path}&after={}", first.next.expect("more"))).await;
         let ids: Vec<_> = first.graphs.iter().chain(&last.graphs).map(|graph| graph.id.as_str()).collect();
         assert_eq!((ids, last.next), (expected.to_vec(), None));
     }
@@ -152,10 +152,10 @@ async fn the_structure_progress_and_timeline_routes_describe_a_running_graph() {
     let structure: Structure = get(&cluster, 1, "/v1/graphs/g/structure").await;
     let needs: Vec<_> = structure.nodes.iter().map(|node| (node.id.as_str(), &node.needs[..])).collect();
     assert_eq!(needs, [("list", &[][..]), ("each", &[0]), ("x", &[0, 1]), ("y", &[2])]);
-    let each: NodeView = get(&cluster, 1, "/v1/graphs/g/nodes/each").await;
+    let each: Node = get(&cluster, 1, "/v1/graphs/g/nodes/each").await;
     assert_eq!(each.needs, Some(vec!["list".to_owned()]));
 
-    let progress: Progress = get(&cluster, 1, "/v1/graphs/g/progress").await;
+    let progress: GraphProgress = get(&cluster, 1, "/v1/graphs/g/progress").await;
     let ranges: Vec<_> =
         progress.ranges.iter().map(|one| (one.state, one.nodes, one.instances.map(|n| n.ready))).collect();
     let expected =
@@ -175,7 +175,7 @@ async fn the_structure_progress_and_timeline_routes_describe_a_running_graph() {
     }
     let history: History = get(&cluster, 1, "/v1/cluster/history").await;
     assert_eq!(history.samples.iter().map(|sample| sample.succeeded).sum::<u64>(), 1);
-    let overview: Overview = get(&cluster, 1, "/v1/cluster/overview").await;
+    let overview: ClusterOverview = get(&cluster, 1, "/v1/cluster/overview").await;
     assert_eq!((overview.ready_foragers, overview.foragers, overview.ready.io, overview.open_attempts), (1, 1, 2, 1));
 }
 

@@ -23,8 +23,8 @@ async fn ten_thousand_nodes_each_expire_once_at_their_deadline() {
     let document = format!(
         "{{\"id\": \"g\", \"on_deadline\": \"skip_successors\", \"nodes\": {{{nodes}, \"after\": {{\"tool\": \"echo\", \"after\": [\"n7\"]}}}}}}"
     );
-    client.submit(document, "application/json").await.expect("it is valid");
-    let ended = client.watch_graph("g").await.expect("it is there").ended().await.expect("it ends");
+    client.submit_graph(document, "application/json").await.expect("it is valid");
+    let ended = client.watch("g").await.expect("it is there").ended().await.expect("it ends");
     assert!(wall_time_in(&cluster, 0) >= deadline, "nothing expires before its time");
     assert_eq!((ended.state.as_str(), ended.nodes.expired as usize, ended.nodes.skipped), ("expired", NODES, 1));
     let metrics = read(&client, "/metrics").await.expect("it is there").text();
@@ -34,7 +34,7 @@ async fn ten_thousand_nodes_each_expire_once_at_their_deadline() {
         assert!(!metrics.contains(nothing), "nothing is sent, and nothing rejected: {metrics}");
     }
     let page = Page { state: Some("expired".into()), limit: Some(1), ..Page::first() };
-    let first = client.nodes("g", &page).await.expect("it is answered");
+    let first = client.list_nodes("g", None, &page).await.expect("it is answered");
     let explained = client.explain("g", &first.nodes[0].id).await.expect("it is there");
     assert_eq!((explained.reason.as_str(), explained.deadline), ("expired", None));
     let skipped = client.explain("g", "after").await.expect("it is there");
@@ -51,9 +51,10 @@ async fn a_graph_whose_timeouts_exceed_its_deadline_is_accepted_with_a_warning()
     let document = format!(
         "{{\"id\": \"g\", \"nodes\": {{\"a\": {{\"tool\": \"echo\", \"timeout\": \"50m\"}}, \"b\": {{\"tool\": \"echo\", \"timeout\": \"20m\", \"after\": [\"a\"], \"deadline\": \"{deadline}\"}}}}}}"
     );
-    let submitted = cluster.client().submit(document, "application/json").await.expect("a warning is not an error");
+    let submitted =
+        cluster.client().submit_graph(document, "application/json").await.expect("a warning is not an error");
     let [warning] = submitted.graph.warnings.as_slice() else { panic!("{:?}", submitted.graph.warnings) };
     assert_eq!(warning.path, "nodes.b.deadline");
-    let again = cluster.client().graph("g").await.expect("it is there");
+    let again = cluster.client().show_graph("g").await.expect("it is there");
     assert_eq!(again.warnings, [], "only the answer to the submission has them");
 }

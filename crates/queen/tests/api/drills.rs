@@ -93,7 +93,7 @@ async fn a_fault_request_is_refused_if_it_is_invalid_or_does_not_match_the_curre
     ] {
         assert_eq!(send(&cluster, 1, &request).await, Err(problem), "{request:?}");
     }
-    cluster.client().end_drill(DRILL, DrillState::Aborted).await.expect("it runs");
+    cluster.client().report_drill(DRILL, DrillState::Aborted, Vec::new()).await.expect("it runs");
     sleep(Duration::from_secs(1)).await;
     assert_eq!(send(&cluster, 1, &valid).await, Err(ProblemType::Conflict));
     assert_eq!(status(&cluster, 1).await.fault, None);

@@ -24,10 +24,10 @@ async fn until_ended(stream: &mut EventStream, graph: &str) -> Vec<WatchedEvent>
 async fn events_of_a_graph_come_in_log_order() {
     let cluster = Cluster::of(1, &[]).await;
     let client = cluster.client();
-    let start = client.cluster().await.expect("it answers").applied_index;
+    let start = client.show_cluster().await.expect("it answers").applied_index;
     cluster.submit("other").await;
     cluster.submit("g").await;
-    client.cancel("g").await.expect("it runs");
+    client.cancel_graph("g", None).await.expect("it runs");
     let events = until_ended(&mut client.events(Some(start), Some("g")), "g").await;
     assert!(events.windows(2).all(|pair| pair[0].index <= pair[1].index));
     assert!(events.iter().all(|event| event.document["graph"] == "g" && event.document["index"] == event.index));
@@ -44,11 +44,11 @@ async fn events_of_a_graph_come_in_log_order() {
 async fn all_queens_stream_the_same_events_from_the_same_position() {
     let cluster = Cluster::of(3, &[]).await;
     let client = cluster.client();
-    let start = client.cluster().await.expect("it answers").applied_index;
+    let start = client.show_cluster().await.expect("it answers").applied_index;
     let mut streams: Vec<EventStream> =
         (1..=3).map(|id| cluster.client_of(&[id]).events(Some(start + 1), None)).collect();
     cluster.submit("g").await;
-    client.cancel("g").await.expect("it runs");
+    client.cancel_graph("g", None).await.expect("it runs");
     let mut received = Vec::new();
     for stream in &mut streams {
         received.push(until_ended(stream, "g").await);
@@ -64,7 +64,7 @@ async fn requesting_events_from_before_a_queen_restart_returns_410_gone() {
     cluster.stop(1).await;
     cluster.start(1).await;
     let client = cluster.client();
-    client.cancel("g").await.expect("what was acknowledged is kept");
+    client.cancel_graph("g", None).await.expect("what was acknowledged is kept");
     let error = client.events(Some(0), None).next().await.expect_err("what was before the start is gone");
     let ClientError::Refused(problem) = error else { panic!("{error}") };
     assert_eq!((problem.status, problem.kind()), (410, "gone"));
@@ -77,18 +77,18 @@ async fn a_stream_resumes_on_another_queen_when_its_queen_stops() {
     let others: Vec<usize> = (1..=3).filter(|id| *id != first).collect();
     let order = [&[first], others.as_slice()].concat();
     let client = cluster.client_of(&order);
-    let start = client.cluster().await.expect("it answers").applied_index;
+    let start = client.show_cluster().await.expect("it answers").applied_index;
     let mut stream = client.events(Some(start), None);
     cluster.submit("one").await;
-    cluster.client().cancel("one").await.expect("it runs");
+    cluster.client().cancel_graph("one", None).await.expect("it runs");
     let before = until_ended(&mut stream, "one").await;
     cluster.stop(first).await;
     let others = cluster.client_of(&others);
     others
-        .submit(r#"{"id": "two", "nodes": {"a": {"tool": "echo"}}}"#, "application/json")
+        .submit_graph(r#"{"id": "two", "nodes": {"a": {"tool": "echo"}}}"#, "application/json")
         .await
         .expect("two are a majority");
-    others.cancel("two").await.expect("it runs");
+    others.cancel_graph("two", None).await.expect("it runs");
     let after = until_ended(&mut stream, "two").await;
     let last = before.last().expect("there were some").index;
     assert!(after.iter().all(|event| event.index > last));
@@ -98,7 +98,7 @@ async fn a_stream_resumes_on_another_queen_when_its_queen_stops() {
 #[tokio::test(start_paused = true)]
 async fn an_event_stream_for_an_idle_graph_advances_its_position_while_other_graphs_are_busy() {
     let cluster = Cluster::of(1, &[]).await;
-    let start = cluster.client().cluster().await.expect("it answers").applied_index;
+    let start = cluster.client().show_cluster().await.expect("it answers").applied_index;
     let mut stream = cluster.client().events(Some(start), Some("quiet"));
     let submit_other_graphs = async {
         for number in 0.. {
@@ -122,7 +122,7 @@ async fn an_event_stream_for_an_idle_graph_advances_its_position_while_other_gra
 async fn an_isolated_queen_closes_its_streams_and_refuses_new_ones() {
     let mut cluster = Cluster::of(3, &[]).await;
     let (leader, followers) = (cluster.leader().await, cluster.followers().await);
-    let start = cluster.client().cluster().await.expect("it answers").applied_index;
+    let start = cluster.client().show_cluster().await.expect("it answers").applied_index;
     let mut stream = cluster.client_with_timeout(&followers[..1], Duration::from_secs(2)).events(Some(start), None);
     assert!(timeout(Duration::from_millis(100), stream.next()).await.is_err(), "nothing happens");
     cluster.stop(followers[1]).await;

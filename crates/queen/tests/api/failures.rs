@@ -18,8 +18,8 @@ async fn a_follower_forwards_requests_to_the_leader() {
     let cluster = Cluster::of(3, &[]).await;
     let follower = cluster.followers().await[0];
     let client = cluster.client_of(&[follower]);
-    assert!(client.submit(GRAPH, "application/json").await.expect("it is forwarded").new);
-    assert_eq!(client.graph("late").await.expect("what was acknowledged is seen").nodes.total, 1);
+    assert!(client.submit_graph(GRAPH, "application/json").await.expect("it is forwarded").new);
+    assert_eq!(client.show_graph("late").await.expect("what was acknowledged is seen").nodes.total, 1);
     assert_eq!(client.explain("late", "a").await.expect("the leader knows").reason, "no_forager_with_tool");
     let answer = client.ask(&Ask::read("/v1/graphs/late")).await.expect("it is forwarded");
     let leader = cluster.client_of(&[cluster.leader().await]);
@@ -44,7 +44,7 @@ async fn requests_succeed_after_the_leader_stops() {
     let (leader, followers) = (cluster.leader().await, cluster.followers().await);
     cluster.stop(leader).await;
     let client = cluster.client_of(&followers);
-    assert!(client.submit(GRAPH, "application/json").await.expect("another one leads").new);
+    assert!(client.submit_graph(GRAPH, "application/json").await.expect("another one leads").new);
 }
 
 #[tokio::test(start_paused = true)]
@@ -57,10 +57,10 @@ async fn submissions_fail_quickly_without_a_quorum() {
     }
     let client = cluster.client();
     let began = Instant::now();
-    let error = client.submit(GRAPH, "application/json").await.expect_err("one of three is no majority");
+    let error = client.submit_graph(GRAPH, "application/json").await.expect_err("one of three is no majority");
     assert!(began.elapsed() < Duration::from_secs(4), "it took {:?}", began.elapsed());
     assert_eq!(error.exit_code(), 3);
-    let view = client.cluster().await.expect("the last queen returns its status");
+    let view = client.show_cluster().await.expect("the last queen returns its status");
     assert_eq!(view.leader, None);
     assert_eq!(view.members.iter().map(|member| member.reachable).collect::<Vec<_>>(), [false, false, true]);
 }
@@ -71,7 +71,7 @@ async fn a_request_forwarded_to_an_unresponsive_leader_is_soon_served_by_its_suc
     let (leader, followers) = (cluster.leader().await, cluster.followers().await);
     cluster.network.silence(&http(leader));
     let began = Instant::now();
-    let error = cluster.client_of(&followers[..1]).graph("late").await.expect_err("it was never submitted");
+    let error = cluster.client_of(&followers[..1]).show_graph("late").await.expect_err("it was never submitted");
     assert!(error.to_string().contains("there is no graph"), "{error}");
     assert!(began.elapsed() < Duration::from_secs(4), "it took {:?}", began.elapsed());
 }
@@ -88,7 +88,7 @@ async fn a_transfer_request_makes_the_requested_follower_the_leader() {
 async fn a_repeated_transfer_request_moves_leadership_only_once() {
     let cluster = Cluster::of(3, &[]).await;
     let former = cluster.leader().await;
-    let term = async || cluster.client().cluster().await.expect("it answers").term;
+    let term = async || cluster.client().show_cluster().await.expect("it answers").term;
     let before = term().await;
     let body = format!("{{\"to\": null, \"from\": {former}}}");
     let ask = Ask::change(Method::POST, "/v1/cluster/transfer").with_body(body, "application/json");
@@ -127,7 +127,7 @@ async fn replicas_with_the_same_applied_index_have_the_same_state_digest() {
     cluster.submit("g").await;
     let started = Instant::now();
     loop {
-        let views = cluster.client().cluster_of_each().await;
+        let views = cluster.client().show_cluster_of_each().await;
         let views: Vec<_> = views.into_iter().map(|view| view.expect("all answer")).collect();
         if views.iter().all(|view| view.applied_index == views[0].applied_index) {
             assert!(
@@ -159,7 +159,7 @@ async fn a_client_quickly_skips_an_unresponsive_queen() {
     let (leader, silent) = (cluster.leader().await, cluster.followers().await[0]);
     cluster.network.silence(&http(silent));
     let began = Instant::now();
-    let submitted = cluster.client_of(&[silent, leader]).submit(GRAPH, "application/json").await;
+    let submitted = cluster.client_of(&[silent, leader]).submit_graph(GRAPH, "application/json").await;
     assert!(submitted.expect("the next one is asked").new);
     assert!(began.elapsed() < Duration::from_secs(2), "it took {:?}", began.elapsed());
 }
@@ -170,11 +170,12 @@ async fn neither_an_idle_cluster_nor_requests_that_find_a_queen_down_open_connec
     let (leader, follower) = (cluster.leader().await, cluster.followers().await[0]);
     let client = cluster.client_of(&[follower, leader]);
     cluster.submit("g").await;
-    client.cluster_of_each().await;
+    client.show_cluster_of_each().await;
     tokio::time::sleep(Duration::from_secs(2)).await;
     let before = cluster.network.connections();
     tokio::time::sleep(Duration::from_secs(6)).await;
     cluster.stop(follower).await;
-    tokio::try_join!(client.graph("g"), client.graph("g"), client.graph("g")).expect("the leader responds");
+    tokio::try_join!(client.show_graph("g"), client.show_graph("g"), client.show_graph("g"))
+        .expect("the leader responds");
     assert_eq!(cluster.network.connections(), before);
 }

@@ -17,13 +17,13 @@ async fn fan_in(cluster: &Cluster) -> (Forager, String) {
     let (mut old, _) = Forager::registered(cluster, hello("old")).await;
     let all = json!({"tool": "echo", "array": {"count": 3}, "args": vec![json!({"$ref": "part"}); COPIES]});
     let graph = json!({"id": "g", "nodes": {"part": {"tool": "echo"}, "all": all}});
-    cluster.client().submit(graph.to_string(), "application/json").await.expect("it is valid");
+    cluster.client().submit_graph(graph.to_string(), "application/json").await.expect("it is valid");
     let assign =
         old.receive_until(|message| if let QueenMessage::Assign(assign) = message { Some(assign) } else { None }).await;
     let part = json!("€".repeat(20_000));
     let result = JsonText::new(part.to_string()).expect("it is JSON");
     old.send(TaskResult { attempt: assign.attempt, outcome: Outcome::Succeeded { result } }).await;
-    while cluster.client().graph("g").await.expect("it exists").nodes.waiting > 0 {
+    while cluster.client().show_graph("g").await.expect("it exists").nodes.waiting > 0 {
         tick().await;
     }
     (old, json!(vec![part; COPIES]).to_string())
@@ -104,6 +104,7 @@ async fn large_arguments_are_transferred_once_per_array_and_do_not_delay_heartbe
 async fn oversized_arguments_at_feature_level_1_fail_with_an_upgrade_hint() {
     let cluster = Cluster::with_levels(&[FeatureLevel::V1], &[]).await;
     fan_in(&cluster).await;
-    let reason = cluster.client().graph("g").await.expect("it exists").troubles[0].reason.clone().expect("it failed");
+    let reason =
+        cluster.client().show_graph("g").await.expect("it exists").troubles[0].reason.clone().expect("it failed");
     assert!(reason.contains("`antfarm cluster upgrade`") && reason.contains("limits.args_bytes"), "{reason}");
 }

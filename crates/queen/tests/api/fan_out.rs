@@ -18,7 +18,7 @@ async fn fan_out(cluster: &Cluster, slots: u32, count: u32, reference: fn(u32) -
     let node = |at| format!(r#""n{at}": {{"tool": "echo", "args": {{"$ref": "{}"}}}}"#, reference(at));
     let nodes = (0..count).map(node).collect::<Vec<_>>().join(",");
     let document = format!(r#"{{"id": "g", "nodes": {{"a": {{"tool": "echo"}}, {nodes}}}}}"#);
-    cluster.client().submit(document, "application/json").await.expect("it is valid");
+    cluster.client().submit_graph(document, "application/json").await.expect("it is valid");
     let attempt = assignment(&mut forager).await.attempt;
     let result = JsonText::new(format!("{:?}", (0..10_000).collect::<Vec<_>>())).expect("it is JSON");
     forager.send(TaskResult { attempt, outcome: Outcome::Succeeded { result } }).await;
@@ -31,7 +31,7 @@ async fn every_node_that_references_part_of_a_large_result_becomes_ready() {
     let mut forager = fan_out(&cluster, 1, 10_000, |at| format!("a#/{}", 9_999 - at)).await;
     assert_eq!(assignment(&mut forager).await.work.args.as_str(), "9999");
     let began = Instant::now();
-    while cluster.client().graph("g").await.expect("it exists").nodes.ready < 9_999 {
+    while cluster.client().show_graph("g").await.expect("it exists").nodes.ready < 9_999 {
         assert!(began.elapsed() < Duration::from_millis(200), "the backlog must not wait for ticks");
         tick().await;
     }

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use antfarm_api::requests::FaultRequest;
-use antfarm_api::views::{AttemptReportPage, FilePage, OutputsView, StoredFiles};
+use antfarm_api::views::{AttemptList, FilePage, Node, OutputsView};
 use antfarm_api::{FaultKind, Reason};
 use antfarm_model::{DrillId, Namespace, StoreMarker, TokenRole};
 use antfarm_protocol::{Accept, FailureKind, Outcome, TaskResult};
@@ -99,9 +99,8 @@ async fn every_queen_lists_and_sends_outputs_itself() {
     let (script, link) = (&page.files[1], &page.files[4]);
     assert_eq!((page.total_files, page.total_bytes, script.mode, script.bytes), (3, 13, 0o755, 9));
     assert_eq!((link.kind.as_str(), link.target.as_ref()), ("link", Some(&long)));
-    let node: StoredFiles = json(get(&cluster, 1, "/v1/graphs/g/nodes/a").await).await.expect("it exists");
-    let attempts: AttemptReportPage =
-        json(get(&cluster, 1, "/v1/graphs/g/nodes/a/attempts").await).await.expect("it exists");
+    let node: Node = json(get(&cluster, 1, "/v1/graphs/g/nodes/a").await).await.expect("it exists");
+    let attempts: AttemptList = json(get(&cluster, 1, "/v1/graphs/g/nodes/a/attempts").await).await.expect("it exists");
     assert_eq!([node.outputs, attempts.attempts[0].outputs], [Some(OutputsView { files: 3, bytes: 13 }); 2]);
 
     for (rest, kind, phrase) in [

@@ -198,7 +198,7 @@ async fn a_download_is_cancelled_with_its_graph() {
     submit(&cluster, ONE_NODE).await;
     let attempt = producer.assignments(1).await[0];
     producer.report_transfer(attempt, false, Some("connection refused")).await;
-    cluster.client().cancel("g").await.expect("it runs");
+    cluster.client().cancel_graph("g", None).await.expect("it runs");
     let is_cancel = |message: &QueenMessage| matches!(message, QueenMessage::Cancel(it) if it.attempt == attempt);
     while !producer.forager.frame().await.1.iter().any(is_cancel) {}
 }
@@ -229,7 +229,7 @@ async fn a_delayed_upload_raises_a_critical_alarm_and_outlasts_its_timeout_and_i
     let result = FilesResult { attempt, result: JsonText::null(), masked: true, outputs };
     producer.forager.send_extension(&Extension::FilesResult(Box::new(result))).await;
     assert_eq!(wait_for(async || committed(&cluster, attempt).await).await, outputs);
-    let attempts = cluster.client().attempts("g", "a").await.expect("it exists").attempts;
+    let attempts = cluster.client().list_attempts("g", "a").await.expect("it exists").attempts;
     assert!(attempts.len() == 1 && attempts[0].is_masked(), "{attempts:?}");
     let leader = cluster.leader().await;
     wait_for(async || (metric(&cluster, leader, "antfarm_output_bytes_total").await == Some(4)).then_some(())).await;

@@ -12,10 +12,10 @@ async fn a_masked_result_is_always_counted_in_metrics_but_marked_as_masked_only_
         // The third member supports only `level`, which holds the whole cluster at that feature level.
         let mut cluster = Cluster::with_levels(&[FeatureLevel::V3, FeatureLevel::V3, level], &[]).await;
         let graph = r#"{"id": "g", "nodes": {"a": {"tool": "echo", "array": {"count": 7}}}}"#;
-        cluster.client().submit(graph, "application/json").await.expect("it is valid");
+        cluster.client().submit_graph(graph, "application/json").await.expect("it is valid");
         cluster.stop(3).await;
         let client = cluster.client_of(&[1, 2]);
-        client.graph("g").await.expect("two queens are a quorum");
+        client.show_graph("g").await.expect("two queens are a quorum");
         let leader = cluster.leader().await;
         let mut forager = Forager::connect_at_level(&cluster, leader, ProtocolLevel::V3).await;
         forager.send(Hello { slots: 7, ..hello("f") }).await;
@@ -30,14 +30,14 @@ async fn a_masked_result_is_always_counted_in_metrics_but_marked_as_masked_only_
         for &attempt in attempts.iter().chain(&attempts) {
             forager.send_extension(&Extension::MaskedResult(MaskedResult { attempt, result: JsonText::null() })).await;
         }
-        while client.graph("g").await.expect("it exists").state != "succeeded" {
+        while client.show_graph("g").await.expect("it exists").state != "succeeded" {
             tick().await;
         }
 
         let is_recorded = level == FeatureLevel::V3;
-        let masked = client.graph_report("g").await.expect("it exists").masked_results;
+        let masked = client.show_graph("g").await.expect("it exists").masked_results;
         assert_eq!(masked.map(|masked| (masked.count, masked.first.len())), is_recorded.then_some((7, 5)));
-        assert_eq!(client.attempts("g", "a[6]").await.expect("it exists").attempts[0].is_masked(), is_recorded);
+        assert_eq!(client.list_attempts("g", "a[6]").await.expect("it exists").attempts[0].is_masked(), is_recorded);
         assert_eq!(client.explain("g", "a").await.expect("it exists").explanation.contains("masking"), is_recorded);
         let metrics = read(&cluster.client_of(&[leader]), "/metrics").await.expect("it leads").text();
         assert!(metrics.contains("\nantfarm_masked_results_total 7\n"), "{metrics}");

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use antfarm_client::views::{ClusterView, MemberView};
+use antfarm_client::views::{self, MemberView};
 use antfarm_client::{Ask, ClientError};
 use antfarm_protocol::{QueenMessage, Welcome};
 use tokio::time::Instant;
@@ -11,10 +11,10 @@ use crate::cluster::{Cluster, WAIT_TIMEOUT, http, raft, read, refused, tick};
 use crate::forager::{Forager, hello};
 
 /// Polls until a joining queen is a member and has applied all committed entries.
-async fn caught_up(cluster: &Cluster, id: usize) -> ClusterView {
+async fn caught_up(cluster: &Cluster, id: usize) -> views::Cluster {
     let began = Instant::now();
     loop {
-        let view = cluster.client_of(&[1]).cluster().await.expect("a queen answers");
+        let view = cluster.client_of(&[1]).show_cluster().await.expect("a queen answers");
         let member = member(&view, id);
         if member.is_some_and(|member| member.applied_index >= Some(view.commit_index)) {
             return view;
@@ -24,7 +24,7 @@ async fn caught_up(cluster: &Cluster, id: usize) -> ClusterView {
     }
 }
 
-fn member(view: &ClusterView, id: usize) -> Option<&MemberView> {
+fn member(view: &views::Cluster, id: usize) -> Option<&MemberView> {
     view.members.iter().find(|member| member.id == id as u64)
 }
 
@@ -47,7 +47,7 @@ async fn a_member_can_be_added_promoted_and_removed_through_a_follower() {
     assert!(cluster.failed(leader).await.contains("removed from the cluster"));
     cluster.stop(leader).await;
     let left: Vec<usize> = (1..=new).filter(|id| *id != leader).collect();
-    let view = cluster.client_of(&left).cluster().await.expect("a queen answers");
+    let view = cluster.client_of(&left).show_cluster().await.expect("a queen answers");
     assert!(view.members.iter().map(|member| member.id).eq(left.iter().map(|id| *id as u64)));
     assert!(view.members.iter().all(|member| member.voter));
 }

@@ -44,7 +44,7 @@ async fn the_age_metric_of_the_oldest_ready_node_grows_while_the_queue_drains_an
     let leader = cluster.leader().await;
     assert_eq!(metric(&cluster, leader, AGE).await, Some(0));
     let graph = "{id: g, nodes: {a: {tool: noop, array: {count: 1000}}}}";
-    cluster.client().submit(graph, "application/yaml").await.expect("it is valid");
+    cluster.client().submit_graph(graph, "application/yaml").await.expect("it is valid");
     let tools = vec![Name::new("noop").expect("a name")];
     let (mut forager, _) = Forager::registered(&cluster, Hello { tools, ..hello("f") }).await;
     for _ in 0..20 {
@@ -59,7 +59,7 @@ async fn the_age_metric_of_the_oldest_ready_node_grows_while_the_queue_drains_an
     let follower = cluster.followers().await[0];
     cluster.stop(leader).await;
     assert!(metric(&cluster, follower, AGE).await >= Some(18));
-    cluster.client().cancel("g").await.expect("it runs");
+    cluster.client().cancel_graph("g", None).await.expect("it runs");
     sleep(5 * POLL_INTERVAL).await;
     assert_eq!(metric(&cluster, follower, AGE).await, Some(0));
 }

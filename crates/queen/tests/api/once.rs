@@ -148,7 +148,7 @@ async fn a_forwarded_schedule_trigger_starts_at_most_one_run_during_a_leader_cha
         let cluster = Cluster::with_levels(&[level; 3], &[]).await;
         let schedule = json!({"cron": "0 0 1 1 *", "overlap": "allow", "graph": {"nodes": {"a": {"tool": "echo"}}}});
         let client = cluster.client();
-        client.apply_schedule("s", schedule.to_string(), "application/json").await.expect("it is valid");
+        client.put_schedule("s", schedule.to_string(), "application/json", None).await.expect("it is valid");
         let (leader, followers) = (cluster.leader().await, cluster.followers().await);
         let (mut sent, mut acknowledged) = (0, 0);
         for target in [followers[1], leader].repeat(3) {

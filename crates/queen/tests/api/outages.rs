@@ -107,7 +107,7 @@ async fn interruptions_caused_by_a_lease_outage_do_not_count_toward_the_poison_l
         forager.send(TaskResult { attempt, outcome: Outcome::Interrupted }).await;
     }
     sleep(Duration::from_secs(1)).await;
-    assert_eq!(cluster.client().graph("g").await.expect("it exists").state, "failed");
+    assert_eq!(cluster.client().show_graph("g").await.expect("it exists").state, "failed");
 }
 
 #[tokio::test(start_paused = true)]
@@ -121,7 +121,7 @@ async fn a_rejection_is_not_counted_against_a_forager_whose_slots_are_still_held
     let attempt = forager.receive_until(assigned).await;
     forager.send(Reject { attempt, reason: RejectReason::NoSlot }).await;
     sleep(Duration::from_secs(1)).await;
-    let view = cluster.client().forager("f").await.expect("it is registered");
+    let view = cluster.client().show_forager("f").await.expect("it is registered");
     assert_eq!((view.rejects, view.open_attempts.io), (0, 0));
     forager.send(Cancelled { attempt: closed, started: true }).await;
     forager.receive_until(assigned).await;

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use antfarm_model::document::ManifestDocument;
+use antfarm_client::views::ToolDefinition;
 use antfarm_model::{CostClass, EffectClass, FeatureLevel, Manifest, Name};
 use antfarm_protocol::{Assign, Hello, QueenMessage};
 use antfarm_scheduler::State;
@@ -24,7 +24,7 @@ async fn cluster() -> Cluster {
     let cluster = Cluster::of(3, &[]).await;
     for (name, effects) in [("pay", EffectClass::Irrevocable), ("write", EffectClass::Guarded)] {
         let manifest = Manifest { effects, ..Manifest::new(Name::new(name).expect("a name"), CostClass::Io) };
-        cluster.client().put_tool(&ManifestDocument::from(&manifest)).await.expect("it is valid");
+        cluster.client().define_tool(&ToolDefinition::new(&manifest, None)).await.expect("it is valid");
     }
     cluster
 }
@@ -37,7 +37,7 @@ async fn assigned(forager: &mut Forager) -> Assign {
 async fn wait_for_state(cluster: &Cluster, node: &str, state: &str) {
     let began = Instant::now();
     loop {
-        let view = cluster.client().node("g", node).await.expect("it is there");
+        let view = cluster.client().show_node("g", node).await.expect("it is there");
         if view.state == state {
             return;
         }
@@ -50,7 +50,7 @@ async fn wait_for_state(cluster: &Cluster, node: &str, state: &str) {
 async fn unreported_attempts_are_treated_as_interrupted_after_a_forager_reboot() {
     let mut cluster = cluster().await;
     let (mut forager, incarnation) = Forager::registered(&cluster, hello_with_tools()).await;
-    cluster.client().submit(GRAPH, "application/json").await.expect("it is valid");
+    cluster.client().submit_graph(GRAPH, "application/json").await.expect("it is valid");
     let before = [assigned(&mut forager).await, assigned(&mut forager).await];
     // The forager may have started both attempts without reporting it, and its journal has lost its unsynced records.
     cluster.cut_power().await;
@@ -60,7 +60,7 @@ async fn unreported_attempts_are_treated_as_interrupted_after_a_forager_reboot()
     assert_eq!(again.work.node_id.as_str(), "write", "what checks its fence is tried again");
     assert!(before.iter().all(|assign| assign.attempt.fence < again.attempt.fence), "under a higher one");
     wait_for_state(&cluster, "pay", "needs_decision").await;
-    let attempts = cluster.client().attempts("g", "write").await.expect("it is there").attempts;
+    let attempts = cluster.client().list_attempts("g", "write").await.expect("it is there").attempts;
     assert_eq!(attempts.iter().map(|one| one.state.as_str()).collect::<Vec<_>>(), ["interrupted", "open"]);
 }
 
@@ -68,7 +68,7 @@ async fn unreported_attempts_are_treated_as_interrupted_after_a_forager_reboot()
 async fn unstarted_attempts_are_resent_to_a_forager_that_kept_its_journal() {
     let mut cluster = cluster().await;
     let (mut forager, incarnation) = Forager::registered(&cluster, hello_with_tools()).await;
-    cluster.client().submit(GRAPH, "application/json").await.expect("it is valid");
+    cluster.client().submit_graph(GRAPH, "application/json").await.expect("it is valid");
     let mut before = [assigned(&mut forager).await.attempt, assigned(&mut forager).await.attempt];
     cluster.cut_power().await;
     let returned = Hello { former: Some(incarnation), ..hello_with_tools() };

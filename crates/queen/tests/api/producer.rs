@@ -113,7 +113,7 @@ pub(crate) async fn committed(cluster: &Cluster, attempt: AttemptRef) -> Option<
 }
 
 pub(crate) async fn submit(cluster: &Cluster, graph: &'static str) {
-    cluster.client().submit(graph, "application/yaml").await.expect("it is valid");
+    cluster.client().submit_graph(graph, "application/yaml").await.expect("it is valid");
 }
 
 pub(crate) fn store(cluster: &Cluster, backend: &MemoryBackend) -> Store {

@@ -26,7 +26,7 @@ async fn a_follower_keeps_a_connection_to_the_leader_and_to_its_successor() {
     let (leader, follower) = (cluster.leader().await, cluster.followers().await[0]);
     let (client, before) = (cluster.client_of(&[follower]), opened(&cluster, follower).await);
     for _ in 0..20 {
-        client.pause("g").await.expect("it is forwarded");
+        client.pause_graph("g").await.expect("it is forwarded");
         let old_style = Request::get("/v1/graphs").version(Version::HTTP_10).header("connection", "close");
         assert_eq!(send(&cluster, follower, old_style, "").await.status(), 200);
         tick().await;
@@ -36,7 +36,7 @@ async fn a_follower_keeps_a_connection_to_the_leader_and_to_its_successor() {
     assert!(reused <= before + 2, "{before} became {reused}");
 
     tokio::time::sleep(Duration::from_secs(7)).await;
-    client.graph("g").await.expect("it is forwarded");
+    client.show_graph("g").await.expect("it is forwarded");
     assert_eq!(opened(&cluster, follower).await, reused);
     let followers = cluster.followers().await;
     cluster.stop(leader).await;
@@ -90,7 +90,7 @@ async fn a_follower_drops_its_idle_connections_when_it_reloads_its_certificate()
     assert_eq!(read_later().await, after);
 
     let client = cluster.client_of(&[follower]);
-    futures_util::future::try_join_all((0..30).map(|_| client.graph("g"))).await.expect("they are forwarded");
+    futures_util::future::try_join_all((0..30).map(|_| client.show_graph("g"))).await.expect("they are forwarded");
     assert!(opened(&cluster, follower).await < before + 15, "a burst shares its connections");
 }
 
@@ -99,7 +99,7 @@ async fn a_write_that_cannot_be_resent_never_takes_an_idle_connection() {
     let cluster = Cluster::with_levels(&[FeatureLevel(2); 3], &[]).await;
     cluster.submit("g").await;
     let follower = cluster.followers().await[0];
-    cluster.client_of(&[follower]).graph("g").await.expect("it is forwarded");
+    cluster.client_of(&[follower]).show_graph("g").await.expect("it is forwarded");
     let before = opened(&cluster, follower).await;
     assert_eq!(send(&cluster, follower, Request::post("/v1/graphs/g/pause"), "").await.status(), 200);
     assert_eq!(opened(&cluster, follower).await, before + 1);

@@ -1,7 +1,7 @@
 //! The read routes: paging, views, and errors for missing resources and malformed requests.
 
 use antfarm_client::Page;
-use antfarm_client::views::NodePage;
+use antfarm_client::views::NodeList;
 
 use crate::cluster::{Cluster, read, refused};
 
@@ -12,7 +12,7 @@ const GRAPH: &str = r#"{"id": "g", "nodes": {
 
 async fn cluster_with_graph() -> Cluster {
     let cluster = Cluster::of(1, &[]).await;
-    cluster.client().submit(GRAPH, "application/json").await.expect("it is valid");
+    cluster.client().submit_graph(GRAPH, "application/json").await.expect("it is valid");
     cluster
 }
 
@@ -23,9 +23,9 @@ async fn graphs_are_listed_page_by_page() {
         cluster.submit(id).await;
     }
     let mut page = Page { limit: Some(2), ..Page::first() };
-    let first = cluster.client().graphs(&page).await.expect("it is answered");
+    let first = cluster.client().list_graphs(&page).await.expect("it is answered");
     page.after = first.next.clone();
-    let second = cluster.client().graphs(&page).await.expect("it is answered");
+    let second = cluster.client().list_graphs(&page).await.expect("it is answered");
     let ids: Vec<&str> = first.graphs.iter().chain(&second.graphs).map(|graph| graph.id.as_str()).collect();
     assert_eq!((ids, second.next), (vec!["one", "two", "three"], None));
 }
@@ -34,14 +34,14 @@ async fn graphs_are_listed_page_by_page() {
 async fn a_node_list_expands_arrays_only_when_filtered_by_state() {
     let cluster = cluster_with_graph().await;
     let client = cluster.client();
-    let wholes = client.nodes("g", &Page::first()).await.expect("it is answered");
+    let wholes = client.list_nodes("g", None, &Page::first()).await.expect("it is answered");
     let shown: Vec<(&str, &str)> = wholes.nodes.iter().map(|node| (node.id.as_str(), node.state.as_str())).collect();
     assert_eq!(shown, [("a", "ready"), ("fan", "ready"), ("b", "waiting")]);
     assert_eq!(wholes.nodes[1].instances.map(|counts| (counts.total, counts.ready)), Some((5, 5)));
     let mut page = Page { state: Some("ready".into()), limit: Some(4), ..Page::first() };
-    let first = client.nodes("g", &page).await.expect("it is answered");
+    let first = client.list_nodes("g", None, &page).await.expect("it is answered");
     page.after = first.next.clone();
-    let second = client.nodes("g", &page).await.expect("it is answered");
+    let second = client.list_nodes("g", None, &page).await.expect("it is answered");
     let ids: Vec<&str> = first.nodes.iter().chain(&second.nodes).map(|node| node.id.as_str()).collect();
     assert_eq!((ids, second.next), (vec!["a", "fan[0]", "fan[1]", "fan[2]", "fan[3]", "fan[4]"], None));
 }
@@ -61,7 +61,7 @@ async fn a_node_list_continues_after_any_node_or_instance() {
         ("after=b&parent=fan", ""),
     ] {
         let text = read(&cluster.client(), &format!("/v1/graphs/g/nodes?{query}")).await.expect(query).text();
-        let page: NodePage = serde_json::from_str(&text).expect("it is a page");
+        let page: NodeList = serde_json::from_str(&text).expect("it is a page");
         assert_eq!(page.nodes.iter().map(|node| node.id.as_str()).collect::<Vec<_>>().join(" "), expected, "{query}");
     }
 }
@@ -70,14 +70,14 @@ async fn a_node_list_continues_after_any_node_or_instance() {
 async fn a_node_is_shown_with_its_arguments_and_dependencies() {
     let cluster = cluster_with_graph().await;
     let client = cluster.client();
-    let a = client.node("g", "a").await.expect("it is there");
+    let a = client.show_node("g", "a").await.expect("it is there");
     assert_eq!(
         (a.timeout.as_str(), a.class.as_str(), a.args.expect("a node has arguments").as_str()),
         ("90s", "io", r#"{"x":1}"#)
     );
-    let b = client.node("g", "b").await.expect("it is there");
+    let b = client.show_node("g", "b").await.expect("it is there");
     assert_eq!((b.needs, b.args, b.result), (Some(vec!["a".into(), "fan".into()]), None, None));
-    let third = client.node("g", "fan[3]").await.expect("it is there");
+    let third = client.show_node("g", "fan[3]").await.expect("it is there");
     assert_eq!((third.node.as_str(), third.index), ("fan", Some(3)));
 }
 
@@ -130,7 +130,7 @@ async fn malformed_requests_return_400_and_an_unneeded_operator_decision_returns
         let problem = read(&client, path).await.expect_err(path);
         assert_eq!((problem.status, problem.kind()), (400, "bad-request"), "{path}");
     }
-    let problem = refused(client.decide("g", "a", &serde_json::json!({"verdict": "retry", "fence": 1})).await);
+    let problem = refused(client.decide_node("g", "a", &serde_json::json!({"verdict": "retry", "fence": 1})).await);
     assert_eq!(problem.expect_err("nothing is to be decided").status, 409);
 }
 
@@ -162,8 +162,8 @@ async fn metrics_report_leadership_ready_nodes_and_free_slots() {
 async fn waiting_for_a_graph_returns_when_the_graph_finishes() {
     let cluster = cluster_with_graph().await;
     let client = cluster.client();
-    let watch = client.watch_graph("g").await.expect("it is there");
-    let (ended, cancelled) = tokio::join!(watch.ended(), client.cancel("g"));
+    let watch = client.watch("g").await.expect("it is there");
+    let (ended, cancelled) = tokio::join!(watch.ended(), client.cancel_graph("g", None));
     cancelled.expect("it runs");
     assert_eq!(ended.expect("it ends").state, "cancelled");
 }

@@ -134,5 +134,5 @@ async fn a_duplicate_registration_from_a_closed_connection_leaves_the_forager_re
         live.heartbeat().await;
         tick().await;
     }
-    assert_eq!(cluster.client().forager("f").await.expect("it is registered").state, "ready");
+    assert_eq!(cluster.client().show_forager("f").await.expect("it is registered").state, "ready");
 }

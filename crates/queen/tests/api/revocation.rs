@@ -29,7 +29,7 @@ async fn a_revoked_forager_loses_its_sessions_at_once_and_its_attempts_when_its_
     client.revoke_forager("f").await.expect("it is a name");
     assert_revoked(&mut at_leader).await;
     assert_revoked(&mut at_follower).await;
-    assert_eq!(client.forager("f").await.expect("it is registered").state(), ForagerState::Revoked);
+    assert_eq!(client.show_forager("f").await.expect("it is registered").state(), ForagerState::Revoked);
     for queen in 1..=3 {
         let mut again = Forager::connect_to(&cluster, queen).await;
         again.send(Hello { incarnation: Some(incarnation), ..hello("f") }).await;
@@ -37,7 +37,7 @@ async fn a_revoked_forager_loses_its_sessions_at_once_and_its_attempts_when_its_
     }
 
     let closed = async {
-        while client.attempts("g", "a").await.expect("it exists").attempts[0].state != "lost" {
+        while client.list_attempts("g", "a").await.expect("it exists").attempts[0].state != "lost" {
             tokio::time::sleep(Duration::from_millis(100)).await;
         }
     };

@@ -74,7 +74,7 @@ async fn a_queen_configured_with_lower_limits_still_applies_the_clusters_replica
         make_leader(&cluster, leader).await;
         let node = format!(r#"{{"tool": "echo", "args": "{}"}}"#, "x".repeat(100_000));
         let graph = format!(r#"{{"id": "g{leader}", "nodes": {{"a": {node}, "b": {node}}}}}"#);
-        cluster.client_of(&[1]).submit(graph, "application/json").await.expect("within the cluster's limits");
+        cluster.client_of(&[1]).submit_graph(graph, "application/json").await.expect("within the cluster's limits");
     }
 }
 

@@ -2,7 +2,7 @@
 
 use antfarm_api::ProblemType;
 use antfarm_api::requests::{RejectRequest, RetryRequest};
-use antfarm_api::views::{GraphReport, ProgressReport, Structure, TroubleView};
+use antfarm_api::views::{Graph, GraphProgress, Structure, Trouble};
 use antfarm_client::{Client, Page};
 use antfarm_store::MemoryBackend;
 
@@ -15,16 +15,16 @@ async fn await_pending(client: &Client, count: usize) {
     wait_for(async || (pending(client, None).await.len() == count).then_some(())).await;
 }
 
-async fn finished(client: &Client) -> GraphReport {
-    wait_for(async || client.graph_report("g").await.ok().filter(|it| it.details.graph.finished_at.is_some())).await
+async fn finished(client: &Client) -> Graph {
+    wait_for(async || client.show_graph("g").await.ok().filter(|it| it.finished_at.is_some())).await
 }
 
 async fn listed(client: &Client, parent: Option<&str>) -> Vec<String> {
-    let page = client.nodes_with_flow("g", parent, &Page { limit: Some(9), ..Page::first() }).await.expect("it exists");
-    page.nodes.into_iter().map(|listed| listed.node.id).collect()
+    let page = client.list_nodes("g", parent, &Page { limit: Some(9), ..Page::first() }).await.expect("it exists");
+    page.nodes.into_iter().map(|listed| listed.id).collect()
 }
 
-fn ids(troubles: &[TroubleView]) -> Vec<&str> {
+fn ids(troubles: &[Trouble]) -> Vec<&str> {
     troubles.iter().map(|trouble| trouble.id.as_str()).collect()
 }
 
@@ -36,18 +36,18 @@ async fn views_lead_from_a_parent_to_its_failed_node_and_skip_discarded_sub_grap
         a: {approval: {prompt: A}}, b: {after: a, approval: {prompt: B}}}}}}}";
     submit(&cluster, graph).await;
     await_pending(&client, 2).await;
-    client.reject("g", "each[1].a", &RejectRequest::default()).await.expect("it waits");
+    client.reject_node("g", "each[1].a", &RejectRequest::default()).await.expect("it waits");
     approve(&client, "each.0.a", "1").await;
     approve(&client, "each.0.b", "2").await;
     let report = finished(&client).await;
-    assert_eq!((ids(&report.details.graph.troubles), report.flow.failed_parents), (vec!["each.1.a"], 1));
+    assert_eq!((ids(&report.troubles), report.flow.failed_parents), (vec!["each.1.a"], 1));
     assert_eq!(report.flow.without_attempt, ["each.1.a"]);
-    let flow = async |node| client.node_report("g", node).await.expect("it exists").flow;
+    let flow = async |node| client.show_node("g", node).await.expect("it exists").flow;
     assert_eq!(ids(flow("each").await.sub_graph.expect("it has one").failure.as_slice()), ["each.1.a"]);
     assert_eq!(flow("each.1.a").await.parent.as_deref(), Some("each[1]"));
 
     let again = RetryRequest { run: Some(1), from: Some("each".to_owned()), ..RetryRequest::default() };
-    client.retry("g", &again).await.expect("it failed");
+    client.retry_graph("g", &again).await.expect("it failed");
     await_pending(&client, 2).await;
     assert_eq!(listed(&client, None).await, ["each", "each.0.a", "each.0.b", "each.1.a", "each.1.b"]);
     assert_eq!(listed(&client, Some("")).await, ["each"]);
@@ -74,24 +74,24 @@ async fn conditions_show_their_values_and_optional_failures_are_not_troubles() {
     submit(&cluster, graph).await;
     approve(&client, "n", "3").await;
     await_pending(&client, 2).await;
-    let progress: ProgressReport =
+    let progress: GraphProgress =
         read(&client, "/v1/graphs/g/progress").await.expect("it exists").json().expect("JSON");
     let marks: Vec<_> = progress.ranges.iter().map(|it| (it.approvals, it.tolerated)).collect();
     assert_eq!(marks, [(0, false), (1, false), (0, true), (0, false)]);
-    let row = client.graphs_with_flow(&Page::first()).await.expect("it lists").graphs[0].flow;
+    let row = client.list_graphs(&Page::first()).await.expect("it lists").graphs.remove(0).flow;
     assert_eq!((row.approvals, row.tolerated, row.failed_parents), (2, 1, 0));
     approve(&client, "some[1]", "7").await;
-    client.reject("g", "sub.a", &RejectRequest::default()).await.expect("it waits");
-    let GraphReport { details, flow, .. } = finished(&client).await;
-    assert_eq!((details.graph.state.as_str(), details.graph.troubles.len()), ("succeeded", 0));
+    client.reject_node("g", "sub.a", &RejectRequest::default()).await.expect("it waits");
+    let Graph { state, troubles, flow, .. } = finished(&client).await;
+    assert_eq!((state.as_str(), troubles.len()), ("succeeded", 0));
     assert_eq!(ids(&flow.tolerated_failures), ["broken", "sub.a"]);
     for (node, verdict) in [("some[0]", Some(false)), ("some[1]", Some(true)), ("broken", None)] {
-        let condition = client.node_report("g", node).await.expect("it exists").flow.condition.expect("it has one");
+        let condition = client.show_node("g", node).await.expect("it exists").flow.condition.expect("it has one");
         assert_eq!(condition.verdict, verdict, "{node}");
         let explanation = client.explain("g", node).await.expect("it exists").explanation;
         assert_eq!(explanation.matches("results.n is 3").count(), 1, "{explanation}");
     }
-    assert_eq!(client.node("g", "some").await.expect("it exists").state, "succeeded");
+    assert_eq!(client.show_node("g", "some").await.expect("it exists").state, "succeeded");
     assert_eq!(client.result_text("g", "some").await.expect("it succeeded"), "[null,7]");
     for verdict in ["true", "false", "error"] {
         let series = format!("antfarm_condition_verdicts_total{{verdict=\"{verdict}\"}}");
@@ -104,7 +104,7 @@ async fn conditions_show_their_values_and_optional_failures_are_not_troubles() {
 async fn a_parent_serves_the_files_of_its_sub_graphs_under_its_own_indexes() {
     let graph =
         "{id: g, nodes: {each: {array: {count: 2}, graph: {result: {$ref: a}, nodes: {a: {tool: echo, outputs: .}}}}}}";
-    let without_store = Cluster::of(1, &[]).await.client().submit(graph, "application/yaml").await;
+    let without_store = Cluster::of(1, &[]).await.client().submit_graph(graph, "application/yaml").await;
     assert!(without_store.expect_err("it needs a store").is_problem(ProblemType::NoStore));
 
     let backend = MemoryBackend::default();
@@ -138,7 +138,7 @@ async fn a_retry_of_an_earlier_run_changes_nothing_whatever_node_it_names() {
     finished(&client).await;
     let retry = async |run, from: &str| {
         let request = RetryRequest { run: Some(run), from: Some(from.to_owned()), ..RetryRequest::default() };
-        client.retry("g", &request).await.map(|retried| (retried.run, retried.new))
+        client.retry_graph("g", &request).await.map(|retried| (retried.graph.run(), retried.new))
     };
     assert_eq!(retry(1, "a").await, Ok((2, true)));
     for from in ["a", "s.b", "absent"] {
@@ -152,7 +152,7 @@ async fn unmet_labels_in_a_sub_graph_get_a_warning() {
     let cluster = Cluster::of(1, &[]).await;
     let graph =
         "{id: g, nodes: {s: {graph: {nodes: [{id: t, graph: {nodes: {a: {tool: echo, requires: {gpu: x}}}}}]}}}}";
-    let warnings = cluster.client().submit(graph, "application/yaml").await.expect("it is valid").graph.warnings;
+    let warnings = cluster.client().submit_graph(graph, "application/yaml").await.expect("it is valid").graph.warnings;
     assert!(
         matches!(&warnings[..], [one] if one.path == "nodes.s.graph.nodes.t.graph.nodes.a.requires"),
         "{warnings:?}"

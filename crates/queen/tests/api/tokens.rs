@@ -24,7 +24,7 @@ pub(crate) async fn create(cluster: &Cluster, name: &str, role: TokenRole, ttl: 
 
 /// Lists graphs, as an example of a read that is forwarded to the leader.
 async fn list_graphs(client: &Client) -> Result<(), ProblemType> {
-    refused(client.graphs(&Page::first()).await).map(drop).map_err(|problem| problem.problem_type())
+    refused(client.list_graphs(&Page::first()).await).map(drop).map_err(|problem| problem.problem_type())
 }
 
 async fn listed(client: &Client) -> Vec<(String, TokenState)> {
@@ -108,9 +108,9 @@ async fn known_tokens_work_without_a_quorum_and_still_expire() {
     cluster.stop(2).await;
     cluster.stop(3).await;
     for secret in [BOOTSTRAP, &short] {
-        cluster.client_as(&[1], secret).cluster().await.expect("it needs no quorum");
+        cluster.client_as(&[1], secret).show_cluster().await.expect("it needs no quorum");
     }
-    let unknown = cluster.client_as(&[1], "aft_unknown").cluster().await;
+    let unknown = cluster.client_as(&[1], "aft_unknown").show_cluster().await;
     assert_eq!(unknown.err().map(|error| error.exit_code()), Some(3), "it cannot know that the token is invalid");
     sleep(Duration::from_secs(30)).await;
     assert_eq!(read(&cluster.client_as(&[1], &short), "/metrics").await.err().map(|it| it.status), Some(401));
@@ -168,8 +168,8 @@ async fn every_queen_reports_which_token_made_each_change() {
     let follower = cluster.followers().await[0];
     let ops = cluster.client_as(&[follower], &create(&cluster, "ops", TokenRole::Operate, None).await);
     let large = json!({"id": "g", "nodes": {"a": {"tool": "echo", "args": ["x".repeat(20_000)]}}});
-    ops.submit(large.to_string(), "application/json").await.expect("it is valid");
-    cluster.client().pause("g").await.expect("it runs");
+    ops.submit_graph(large.to_string(), "application/json").await.expect("it is valid");
+    cluster.client().pause_graph("g").await.expect("it runs");
     ops.revoke_forager("f").await.expect("it is a name");
     ops.add_member(4, &http(4), &raft(4)).await.expect("the id is free");
     ops.remove_member(4, false).await.expect("it is a member");
@@ -197,6 +197,6 @@ async fn every_queen_reports_which_token_made_each_change() {
         }
     }
     cluster.cut_power().await;
-    let graph = cluster.client().graph_details("g").await.expect("it exists");
+    let graph = cluster.client().show_graph("g").await.expect("it exists");
     assert_eq!(graph.submitted_by.as_deref(), Some("ops"), "the submitter is stored");
 }

@@ -14,6 +14,7 @@ use crate::cluster::{Cluster, read, refused};
 use crate::forager::{Forager, hello};
 
 #[tokio::test(start_paused = true)]
+#[expect(deprecated, reason = "the released methods must keep working")]
 async fn a_manifest_can_be_created_updated_and_deleted() {
     let cluster = Cluster::of(1, &[]).await;
     let client = cluster.client();
@@ -60,6 +61,7 @@ async fn tool_limits_are_validated_and_can_be_read_back_and_removed() {
 }
 
 #[tokio::test(start_paused = true)]
+#[expect(deprecated, reason = "only the released `put_tool` keeps them")]
 async fn changing_a_manifest_keeps_its_tool_limits_and_disconnect_grace() {
     let cluster = Cluster::of(1, &[]).await;
     let client = cluster.client();
@@ -93,7 +95,7 @@ async fn tool_limits_graph_constraints_and_fair_order_require_feature_level_2() 
     for graph in
         ["{id: g, max_parallel: 1, nodes: {a: {tool: echo}}}", "{id: g, nodes: {a: {tool: echo, requires: {a: b}}}}"]
     {
-        problems.push(refused(client.submit(graph, "application/yaml").await).expect_err("it needs level 2"));
+        problems.push(refused(client.submit_graph(graph, "application/yaml").await).expect_err("it needs level 2"));
     }
     assert!(problems.iter().all(|problem| problem.detail.contains("antfarm cluster upgrade")), "{problems:?}");
     let status = async || read(&client, "/v1/cluster").await.expect("a queen responds").text();

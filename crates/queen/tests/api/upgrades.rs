@@ -10,7 +10,7 @@ const V3: FeatureLevel = FeatureLevel::V3;
 const NEW: FeatureLevel = FeatureLevel::LATEST;
 
 async fn level(cluster: &Cluster) -> u16 {
-    cluster.client_of(&[cluster.leader().await]).cluster_status().await.expect("it responds").feature_level
+    cluster.client_of(&[cluster.leader().await]).show_cluster().await.expect("it responds").feature_level
 }
 
 async fn assert_refused(cluster: &Cluster, reason: &str) {
@@ -32,7 +32,7 @@ async fn a_new_cluster_starts_at_the_highest_feature_level_that_all_members_supp
 async fn an_unreachable_member_or_any_member_on_an_old_build_blocks_a_cluster_upgrade() {
     for old in [V1, V2, V3] {
         let mut cluster = Cluster::with_levels(&[NEW, NEW, old], &[]).await;
-        let versions = cluster.client().cluster_status().await.expect("it responds").versions;
+        let versions = cluster.client().show_cluster().await.expect("it responds").versions;
         assert_eq!(versions.iter().map(|member| member.max_feature_level).collect::<Vec<_>>(), [NEW.0, NEW.0, old.0]);
         assert_refused(&cluster, &format!("queen 3 supports only feature level {old}")).await;
         cluster.stop(3).await;
@@ -76,7 +76,7 @@ async fn an_old_build_halts_on_a_log_entry_or_snapshot_in_a_newer_format() {
 
 #[tokio::test(start_paused = true)]
 async fn a_cluster_gets_its_unique_id_at_feature_level_2_and_keeps_it() {
-    let uid = async |cluster: &Cluster| cluster.client().cluster_status().await.expect("it responds").cluster_uid;
+    let uid = async |cluster: &Cluster| cluster.client().show_cluster().await.expect("it responds").cluster_uid;
     let mut cluster = Cluster::with_levels(&[V1], &[]).await;
     cluster.stop(1).await;
     cluster.start_with_level(1, V2).await;
@@ -111,7 +111,7 @@ async fn a_schedule_that_an_older_leader_could_not_parse_waits_for_feature_level
     let (old, new) = (Cluster::with_levels(&[V2], &[]).await, Cluster::with_levels(&[NEW], &[]).await);
     let apply = async |cluster: &Cluster, day: &str, graph: &str| {
         let body = format!("{{cron: '0 0 * * {day}', graph: {{{graph}}}}}");
-        refused(cluster.client().apply_schedule("s", body, "application/yaml").await)
+        refused(cluster.client().put_schedule("s", body, "application/yaml", None).await)
     };
     let plain = "nodes: {shell: {run: ls, args: {shell: bash}}}";
     apply(&old, "fri-sun", plain).await.expect("0.1.1 parses it");

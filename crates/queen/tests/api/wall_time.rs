@@ -21,15 +21,15 @@ async fn error_secs(cluster: &Cluster, graph: &str) -> u64 {
 async fn cluster_time_follows_the_clocks_a_year_forward_and_back_without_removing_finished_graphs() {
     let mut cluster = Cluster::of(3, &[]).await;
     cluster.submit("ended").await;
-    cluster.client().cancel("ended").await.expect("it runs");
+    cluster.client().cancel_graph("ended", None).await.expect("it runs");
     cluster.stop(cluster.followers().await[0]).await;
-    let term = cluster.client().cluster().await.expect("it responds").term;
+    let term = cluster.client().show_cluster().await.expect("it responds").term;
     for (graph, error_ms) in [("ahead", YEAR_MS), ("back", 0)] {
         cluster.clocks.set_wall_error(error_ms);
         assert_eq!(error_secs(&cluster, graph).await, 0, "{graph}");
     }
-    assert_eq!(cluster.client().cluster().await.expect("it responds").term, term);
-    cluster.client().graph("ended").await.expect("retention counts elapsed time");
+    assert_eq!(cluster.client().show_cluster().await.expect("it responds").term, term);
+    cluster.client().show_graph("ended").await.expect("retention counts elapsed time");
 }
 
 #[tokio::test(start_paused = true)]

@@ -1,6 +1,6 @@
 //! `apply` stores failure reasons in the wording of 0.1.0, and the API shows them in the current wording.
 
-use antfarm_model::document::ManifestDocument;
+use antfarm_client::views::ToolDefinition;
 use antfarm_model::{CostClass, EffectClass, Manifest, Name};
 use antfarm_protocol::{Accept, AttemptRef, JsonText, Outcome, Returned, TaskResult};
 use serde_json::json;
@@ -15,7 +15,7 @@ async fn start(cluster: &Cluster) -> (Forager, AttemptRef) {
     let nodes = json!({"a": {"tool": "echo"}, "b": {"tool": "echo", "args": {"$ref": "a#/x"}}});
     cluster
         .client()
-        .submit(json!({"id": "g", "nodes": nodes}).to_string(), "application/json")
+        .submit_graph(json!({"id": "g", "nodes": nodes}).to_string(), "application/json")
         .await
         .expect("it is valid");
     let attempt = forager.receive_until(assigned).await;
@@ -28,7 +28,7 @@ async fn start(cluster: &Cluster) -> (Forager, AttemptRef) {
 async fn wait_for_reason(cluster: &Cluster, node: &str, state: &str) -> String {
     let reached = async {
         loop {
-            let view = cluster.client().node("g", node).await.expect("it exists");
+            let view = cluster.client().show_node("g", node).await.expect("it exists");
             if view.state == state {
                 return view.reason.unwrap_or_default();
             }
@@ -53,7 +53,7 @@ async fn the_api_uses_the_current_wording_when_a_forager_returns_an_attempt_that
     let cluster = Cluster::of(1, &[]).await;
     let echo = Manifest::new(Name::new("echo").expect("a name"), CostClass::Io);
     let echo = Manifest { effects: EffectClass::Irrevocable, retries: 0, ..echo };
-    cluster.client().put_tool(&ManifestDocument::from(&echo)).await.expect("it is valid");
+    cluster.client().define_tool(&ToolDefinition::new(&echo, None)).await.expect("it is valid");
     let (mut forager, attempt) = start(&cluster).await;
     forager.send(Returned { attempts: vec![attempt] }).await;
     assert_eq!(

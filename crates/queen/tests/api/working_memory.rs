@@ -23,7 +23,7 @@ async fn large_reads_and_expanding_graphs_wait_while_a_slow_reader_holds_the_bud
     cluster.restart_with(1, |_| ()).await;
     let (text, copies) = ("x".repeat(8_000), ", *x".repeat(60));
     let graph = |id| format!("id: {id}\nnodes:\n  a: {{tool: echo, args: [&x {text}{copies}]}}\n");
-    cluster.client().submit(graph("g"), "application/yaml").await.expect("it is valid");
+    cluster.client().submit_graph(graph("g"), "application/yaml").await.expect("it is valid");
     let slow = stall(&cluster, 1, "GET /v1/graphs/g/nodes/a HTTP/1.1\r\n\r\n").await;
     sleep(SECOND).await;
 
@@ -50,7 +50,7 @@ async fn a_large_document_waits_for_the_memory_of_a_backup_and_a_small_one_does_
     let graph =
         |id: u32| json!({"id": format!("g{id}"), "nodes": {"a": {"tool": "echo", "args": "x".repeat(400_000)}}});
     for id in 0..8 {
-        cluster.client().submit(graph(id).to_string(), "application/json").await.expect("it is valid");
+        cluster.client().submit_graph(graph(id).to_string(), "application/json").await.expect("it is valid");
     }
     sleep(3 * SECOND).await;
     let slow = stall(&cluster, 1, "GET /v1/cluster/backup HTTP/1.1\r\n\r\n").await;
@@ -71,7 +71,7 @@ async fn only_a_few_large_assignments_are_queued_for_a_forager_that_does_not_rea
     let (mut forager, _) = Forager::registered(&cluster, Hello { slots: 24, ..hello("f") }).await;
     let node = |number| (format!("n{number}"), json!({"tool": "echo", "args": "x".repeat(300_000)}));
     let graph = json!({"id": "g", "nodes": (0..24).map(node).collect::<serde_json::Map<_, _>>()});
-    cluster.client().submit(graph.to_string(), "application/json").await.expect("it is valid");
+    cluster.client().submit_graph(graph.to_string(), "application/json").await.expect("it is valid");
     sleep(SECOND / 4).await;
     let is_assign = |message: &QueenMessage| matches!(message, QueenMessage::Assign(_));
     let queued = forager.heartbeat().await.1.into_iter().filter(is_assign).count();
@@ -87,7 +87,7 @@ async fn under_fair_a_small_graph_passes_the_unsent_assignments_of_a_bulky_one()
     let (mut forager, _) = Forager::registered(&cluster, Hello { slots: 41, ..hello("f") }).await;
     let node = |number| (format!("n{number}"), json!({"tool": "echo", "args": "x".repeat(300_000)}));
     let graph = json!({"id": "g", "nodes": (0..40).map(node).collect::<serde_json::Map<_, _>>()});
-    cluster.client().submit(graph.to_string(), "application/json").await.expect("it is valid");
+    cluster.client().submit_graph(graph.to_string(), "application/json").await.expect("it is valid");
     sleep(SECOND / 8).await;
     cluster.submit("small").await;
     sleep(SECOND / 8).await;

@@ -8,29 +8,29 @@ from antfarm.client._session import Session
 
 
 class Cluster(Session):
-    def overview(self) -> views.OverviewDetails:
+    def overview(self) -> views.Overview:
         """Returns the leader, members, alarms and queues that the responding queen knows."""
-        return self._call(views.OverviewDetails, route("GET /v1/cluster/overview"))
+        return self._call(views.Overview, route("GET /v1/cluster/overview"))
 
     def health(self) -> views.ClusterHealth:
         """Returns which queen reaches which, the flaws of each, and why the leader last changed."""
         return self._call(views.ClusterHealth, route("GET /v1/cluster/health"))
 
-    def foragers(self, *, state: views.ForagerState | None = None) -> Iterator[views.ForagerStatus]:
+    def foragers(self, *, state: views.ForagerState | None = None) -> Iterator[views.Forager]:
         """Lists foragers in registration order."""
         return self._pages(route("GET /v1/foragers", query={"state": state}), "foragers")
 
-    def forager(self, name: str) -> views.ForagerStatus:
+    def forager(self, name: str) -> views.Forager:
         """Returns a forager with its open attempts."""
-        return self._call(views.ForagerStatus, route("GET /v1/foragers/{name}", name))
+        return self._call(views.Forager, route("GET /v1/foragers/{name}", name))
 
-    def drain(self, name: str) -> views.ForagerStatus:
+    def drain(self, name: str) -> views.Forager:
         """Stops assigning work to a forager."""
-        return self._call(views.ForagerStatus, route("POST /v1/foragers/{name}/drain", name))
+        return self._call(views.Forager, route("POST /v1/foragers/{name}/drain", name))
 
-    def undrain(self, name: str) -> views.ForagerStatus:
+    def undrain(self, name: str) -> views.Forager:
         """Ends a forager's drain or quarantine."""
-        return self._call(views.ForagerStatus, route("POST /v1/foragers/{name}/undrain", name))
+        return self._call(views.Forager, route("POST /v1/foragers/{name}/undrain", name))
 
     def tools(self) -> Iterator[views.Tool]:
         """Lists tools by name."""

@@ -37,9 +37,9 @@ class Graphs(Bundles):
         request = route("POST /v1/batches", body={"graphs": [dict(graph) for graph in graphs]})
         return cast(views.SubmittedBatch, self._send_with_files(request, files, is_safe=True).json())
 
-    def graph(self, graph: str) -> views.GraphReport:
+    def graph(self, graph: str) -> views.Graph:
         """Returns the current state of a graph."""
-        return self._call(views.GraphReport, route("GET /v1/graphs/{id}", graph))
+        return self._call(views.Graph, route("GET /v1/graphs/{id}", graph))
 
     def graphs(
         self,
@@ -47,7 +47,7 @@ class Graphs(Bundles):
         state: views.GraphState | None = None,
         search: str | None = None,
         order: Literal["oldest", "newest"] | None = None,
-    ) -> Iterator[views.ListedGraph]:
+    ) -> Iterator[views.Graph]:
         """Lists graphs by submission time. `search` selects the ids that contain it."""
         return self._pages(route("GET /v1/graphs", query={"state": state, "search": search, "order": order}), "graphs")
 

@@ -11,13 +11,13 @@ from antfarm.client._session import Session
 class Nodes(Session):
     def nodes(
         self, graph: str, *, state: views.InstanceState | None = None, parent: str | None = None
-    ) -> Iterator[views.ListedNode]:
+    ) -> Iterator[views.Node]:
         """Lists nodes, or with `state` single instances. `parent` selects an array or a sub-graph."""
         return self._pages(route("GET /v1/graphs/{id}/nodes", graph, query={"state": state, "parent": parent}), "nodes")
 
-    def node(self, graph: str, node: str) -> views.NodeReport:
+    def node(self, graph: str, node: str) -> views.Node:
         """Returns a node or an instance."""
-        return self._call(views.NodeReport, route("GET /v1/graphs/{id}/nodes/{node}", graph, node))
+        return self._call(views.Node, route("GET /v1/graphs/{id}/nodes/{node}", graph, node))
 
     def result(self, graph: str, node: str) -> Any:
         """Returns a node's result, which is a list for an array. Raises `ConflictError` if it has none."""
@@ -27,10 +27,10 @@ class Nodes(Session):
         """Explains the state of an instance."""
         return self._call(views.ExplanationView, route("GET /v1/graphs/{id}/nodes/{node}/explain", graph, node))
 
-    def attempts(self, graph: str, node: str) -> list[views.AttemptReport]:
+    def attempts(self, graph: str, node: str) -> list[views.Attempt]:
         """Returns the retained attempts of an instance, oldest first."""
         request = route("GET /v1/graphs/{id}/nodes/{node}/attempts", graph, node)
-        return self._call(views.AttemptReportPage, request)["attempts"]
+        return self._call(views.AttemptPage, request)["attempts"]
 
     def pending(self, graph: str | None = None, *, kind: views.PendingKind | None = None) -> Iterator[views.Pending]:
         """Lists the instances that wait for an approval or a decision."""

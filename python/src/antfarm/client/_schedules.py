@@ -22,9 +22,9 @@ class Schedules(Bundles):
         """Lists schedules by id."""
         return self._pages(route("GET /v1/schedules", query={"state": state}), "schedules")
 
-    def schedule(self, schedule: str) -> views.ScheduleReport:
+    def schedule(self, schedule: str) -> views.Schedule:
         """Returns a schedule with its graph, next times and recent runs."""
-        return self._call(views.ScheduleReport, route("GET /v1/schedules/{id}", schedule))
+        return self._call(views.Schedule, route("GET /v1/schedules/{id}", schedule))
 
     def pause_schedule(self, schedule: str) -> views.Schedule:
         """Stops scheduled runs and skips queued ones."""

@@ -27,8 +27,8 @@ class Watch(Graphs):
         return self._events(graph, since)
 
     def wait(
-        self, graph: str, *, timeout: float | None = None, progress: Callable[[views.GraphReport], object] | None = None
-    ) -> views.GraphReport:
+        self, graph: str, *, timeout: float | None = None, progress: Callable[[views.Graph], object] | None = None
+    ) -> views.Graph:
         """Waits until a graph has finished, and returns it whether or not it succeeded.
 
         `progress` receives the graph at the start, as events arrive, about every second without any, and at the end.
@@ -55,12 +55,12 @@ class Watch(Graphs):
             for events in stream:
                 yield from events
 
-    def _polled(self, graph: str, deadline: float) -> Generator[views.GraphReport, None, None]:
+    def _polled(self, graph: str, deadline: float) -> Generator[views.Graph, None, None]:
         """Lets the leader delay each response until the graph finishes, which costs nothing per task."""
         while True:
             yield self._read_graph(graph, deadline, max(0, min(LONG_POLL_SECONDS, deadline - monotonic())))[0]
 
-    def _followed(self, graph: str, deadline: float) -> Generator[views.GraphReport, None, None]:
+    def _followed(self, graph: str, deadline: float) -> Generator[views.Graph, None, None]:
         """Counts node events, and reads the graph again after any other event or a gap."""
         while True:
             report, index = self._read_graph(graph, deadline)
@@ -78,14 +78,14 @@ class Watch(Graphs):
                     yield report
             sleep(RECONNECT_PAUSE_SECONDS)
 
-    def _read_graph(self, graph: str, deadline: float, hold_seconds: float = 0) -> tuple[views.GraphReport, int]:
+    def _read_graph(self, graph: str, deadline: float, hold_seconds: float = 0) -> tuple[views.Graph, int]:
         query = {"wait": f"{math.ceil(hold_seconds * 1000)}ms" if hold_seconds else None}
         request = replace(route("GET /v1/graphs/{id}", graph, query=query), hold_seconds=hold_seconds)
         response = self._through_outage(lambda: self._send(request), deadline)
         return response.json(), response.index()
 
 
-def _recount(report: views.GraphReport, event: views.NodeEvent) -> None:
+def _recount(report: views.Graph, event: views.NodeEvent) -> None:
     counts, number = report["nodes"], event.get("count") or 1
     for state, change in ((event["from"], -number), (event["state"], number)):
         if state == "ready" and report["state"] == "paused":  # as the queen counts them

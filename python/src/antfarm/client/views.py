@@ -8,6 +8,13 @@ from typing import Any, Literal
 from typing_extensions import NotRequired, TypedDict
 
 
+class Blocker(TypedDict):
+    detail: str
+    forager: NotRequired[str | None]
+    graph: str
+    node: NotRequired[str | None]
+
+
 class Run(TypedDict):
     count: int
     count_is_exact: bool
@@ -28,20 +35,26 @@ class RunTotals(TypedDict):
 
 
 class Schedule(TypedDict):
+    blocked_by: NotRequired[list[Blocker]]
+    bundle: NotRequired[str | None]
     catch_up: str
     created_at: str
     cron: NotRequired[str | None]
     every: NotRequired[str | None]
+    graph: NotRequired[dict[str, Any]]
+    history: NotRequired[list[Run]]
     id: str
     last: NotRequired[Run | None]
     next: list[str]
     overlap: str
+    params: NotRequired[dict[str, str]]
     paused: bool
     paused_by_restore: bool
     queued: int
     running: int
     timezone: str
     totals: RunTotals
+    tzdb: NotRequired[str]
     updated_at: str
 
 
@@ -66,6 +79,11 @@ class DecidedView(TypedDict):
     why: str
 
 
+class Outputs(TypedDict):
+    bytes: int
+    files: int
+
+
 AttemptState = Literal[
     "open", "succeeded", "failed", "cancelled", "timed_out", "interrupted", "lost", "rejected", "returned"
 ]
@@ -80,17 +98,9 @@ class Attempt(TypedDict):
     forager: str
     manner: NotRequired[str | None]
     message: NotRequired[str | None]
+    outputs: NotRequired[Outputs | None]
     started_at: NotRequired[str | None]
     state: AttemptState
-
-
-class Outputs(TypedDict):
-    bytes: int
-    files: int
-
-
-class AttemptReport(Attempt):
-    outputs: NotRequired[Outputs | None]
 
 
 class OlderView(TypedDict):
@@ -99,8 +109,8 @@ class OlderView(TypedDict):
     state: AttemptState
 
 
-class AttemptReportPage(TypedDict):
-    attempts: list[AttemptReport]
+class AttemptPage(TypedDict):
+    attempts: list[Attempt]
     older: NotRequired[list[OlderView]]
 
 
@@ -135,18 +145,31 @@ CostClass = Literal["cpu", "io", "model"]
 EffectClass = Literal["pure", "idempotent", "guarded", "irrevocable"]
 
 
-class Counts(TypedDict):
-    assigned: int
-    cancelled: int
-    expired: int
-    failed: int
-    needs_decision: int
-    ready: int
-    running: int
-    skipped: int
-    succeeded: int
-    total: int
-    waiting: int
+class AnswerView(TypedDict):
+    approved: bool
+    at: str
+    by: str
+    token: NotRequired[str | None]
+    why: str
+
+
+class ApprovalView(TypedDict):
+    answer: NotRequired[AnswerView | None]
+    pending: NotRequired[bool]
+    prompt: str
+    tokens: NotRequired[list[str]]
+
+
+class ConditionValue(TypedDict):
+    path: str
+    value: str
+
+
+class ConditionView(TypedDict):
+    expression: str
+    per_item: NotRequired[bool]
+    values: NotRequired[list[ConditionValue]]
+    verdict: NotRequired[bool | None]
 
 
 InstanceState = Literal[
@@ -161,6 +184,77 @@ InstanceState = Literal[
     "skipped",
     "needs_decision",
 ]
+
+
+class TroubleView(TypedDict):
+    id: str
+    reason: NotRequired[str | None]
+    state: InstanceState
+
+
+class SubGraphView(TypedDict):
+    failure: NotRequired[TroubleView | None]
+    started: int
+
+
+class NodeFlow(TypedDict):
+    approval: NotRequired[ApprovalView | None]
+    condition: NotRequired[ConditionView | None]
+    description: NotRequired[str | None]
+    has_outputs: NotRequired[bool]
+    optional: NotRequired[bool]
+    parent: NotRequired[str | None]
+    persistent: NotRequired[bool]
+    sub_graph: NotRequired[SubGraphView | None]
+    tolerated: NotRequired[bool]
+    when: NotRequired[str | None]
+
+
+class Counts(TypedDict):
+    assigned: int
+    cancelled: int
+    expired: int
+    failed: int
+    needs_decision: int
+    ready: int
+    running: int
+    skipped: int
+    succeeded: int
+    total: int
+    waiting: int
+
+
+class AttemptUsage(TypedDict):
+    cpu_ms: int
+    fence: int
+    out_of_memory: bool
+    peak_memory_bytes: int
+    run_ms: int
+
+
+class Amounts(TypedDict):
+    gpus: int
+    memory_bytes: int
+    millicpus: int
+    named: NotRequired[dict[str, int]]
+
+
+class UsageSummary(TypedDict):
+    attempts: int
+    cpu_ms: int
+    out_of_memory: int
+    peak_memory_bytes: int
+    requested_cpu_us: int
+    requested_memory_bytes: int
+    run_ms: int
+
+
+class NodeResources(TypedDict):
+    attempts: NotRequired[list[AttemptUsage]]
+    request: NotRequired[Amounts | None]
+    used: NotRequired[UsageSummary | None]
+
+
 Node = TypedDict(
     "Node",
     {
@@ -171,6 +265,7 @@ Node = TypedDict(
         "effects": EffectClass,
         "failures": int,
         "fence": NotRequired[int | None],
+        "flow": NotRequired[NodeFlow],
         "forager": NotRequired[str | None],
         "graph": str,
         "id": str,
@@ -180,8 +275,11 @@ Node = TypedDict(
         "needs_count": NotRequired[int | None],
         "node": str,
         "not_before": NotRequired[str | None],
+        "outputs": NotRequired[Outputs | None],
         "pin": NotRequired[str | None],
         "reason": NotRequired[str | None],
+        "requires": NotRequired[dict[str, str]],
+        "resources": NotRequired[NodeResources],
         "result": NotRequired[Any],
         "retries": int,
         "state": InstanceState,
@@ -458,6 +556,12 @@ class ForagerClassSlots(TypedDict):
     model: int | None
 
 
+class CommandQuarantine(TypedDict):
+    failures: int
+    left_ms: int
+    node: NotRequired[str | None]
+
+
 class ForagerOpenAttempts(TypedDict):
     cpu: int
     io: int
@@ -469,53 +573,17 @@ class QuarantineView(TypedDict):
     reason: NotRequired[RejectReason | None]
 
 
-class ToolQuarantineView(TypedDict):
-    failures: int
-    left_ms: int
-    tool: str
-
-
-class Forager(TypedDict):
-    attempts: NotRequired[list[HeldView] | None]
-    backoffs: NotRequired[list[BackoffView]]
-    class_slots: ForagerClassSlots
-    draining: bool
-    free_slots: int
-    heard_ms_ago: NotRequired[int | None]
-    incarnation: int
-    name: str
-    open_attempts: ForagerOpenAttempts
-    prefetch: NotRequired[int]
-    quarantine: NotRequired[QuarantineView | None]
-    rejects: int
-    slots: int
-    state: ForagerState
-    tool_quarantines: NotRequired[list[ToolQuarantineView]]
-    tools: list[str]
-
-
-class ForagerDetails(Forager):
-    labels: NotRequired[dict[str, str]]
-
-
-class CommandQuarantine(TypedDict):
-    failures: int
-    left_ms: int
-    node: NotRequired[str | None]
-
-
-class Amounts(TypedDict):
-    gpus: int
-    memory_bytes: int
-    millicpus: int
-    named: NotRequired[dict[str, int]]
-
-
 class ForagerResources(TypedDict):
     allocated: Amounts
     capacity: Amounts
     enforcement: str
     reserved_for: NotRequired[str | None]
+
+
+class ToolQuarantineView(TypedDict):
+    failures: int
+    left_ms: int
+    tool: str
 
 
 class ForagerWorkers(TypedDict):
@@ -526,42 +594,29 @@ class ForagerWorkers(TypedDict):
     starting: int
 
 
-class ForagerStatus(ForagerDetails):
+class Forager(TypedDict):
+    attempts: NotRequired[list[HeldView] | None]
+    backoffs: NotRequired[list[BackoffView]]
+    class_slots: ForagerClassSlots
     command_quarantines: NotRequired[list[CommandQuarantine]]
     disk_full: NotRequired[bool]
+    draining: bool
+    free_slots: int
+    heard_ms_ago: NotRequired[int | None]
+    incarnation: int
+    labels: NotRequired[dict[str, str]]
+    name: str
+    open_attempts: ForagerOpenAttempts
+    prefetch: NotRequired[int]
+    quarantine: NotRequired[QuarantineView | None]
+    rejects: int
     resources: NotRequired[ForagerResources | None]
+    slots: int
+    state: ForagerState
+    tool_quarantines: NotRequired[list[ToolQuarantineView]]
+    tools: list[str]
     version: NotRequired[str | None]
     workers: NotRequired[ForagerWorkers | None]
-
-
-OnDeadline = Literal["fail_graph", "skip_successors", "continue"]
-OnFailure = Literal["fail_graph", "continue"]
-
-
-class TroubleView(TypedDict):
-    id: str
-    reason: NotRequired[str | None]
-    state: InstanceState
-
-
-class Graph(TypedDict):
-    digest: str
-    finished_at: NotRequired[str | None]
-    id: str
-    nodes: Counts
-    number: int
-    on_deadline: OnDeadline
-    on_failure: OnFailure
-    state: GraphState
-    submitted_at: str
-    troubles: NotRequired[list[TroubleView]]
-    warnings: NotRequired[list[WarningView]]
-
-
-class GraphDetails(Graph):
-    max_parallel: NotRequired[int | None]
-    run: NotRequired[int]
-    submitted_by: NotRequired[str | None]
 
 
 PendingKind = Literal["approval", "decision"]
@@ -597,70 +652,29 @@ class MaskedResults(TypedDict):
     first: list[str]
 
 
-class GraphReport(GraphDetails):
+OnDeadline = Literal["fail_graph", "skip_successors", "continue"]
+OnFailure = Literal["fail_graph", "continue"]
+
+
+class Graph(TypedDict):
     archived: NotRequired[bool]
     bundle: NotRequired[str | None]
+    digest: str
+    finished_at: NotRequired[str | None]
     flow: NotRequired[GraphFlow]
+    id: str
     masked_results: NotRequired[MaskedResults | None]
-
-
-class FlowCounts(TypedDict):
-    approvals: NotRequired[int]
-    failed_parents: NotRequired[int]
-    tolerated: NotRequired[int]
-
-
-class ListedGraph(Graph):
-    flow: NotRequired[FlowCounts]
-
-
-class AnswerView(TypedDict):
-    approved: bool
-    at: str
-    by: str
-    token: NotRequired[str | None]
-    why: str
-
-
-class ApprovalView(TypedDict):
-    answer: NotRequired[AnswerView | None]
-    pending: NotRequired[bool]
-    prompt: str
-    tokens: NotRequired[list[str]]
-
-
-class ConditionValue(TypedDict):
-    path: str
-    value: str
-
-
-class ConditionView(TypedDict):
-    expression: str
-    per_item: NotRequired[bool]
-    values: NotRequired[list[ConditionValue]]
-    verdict: NotRequired[bool | None]
-
-
-class SubGraphView(TypedDict):
-    failure: NotRequired[TroubleView | None]
-    started: int
-
-
-class NodeFlow(TypedDict):
-    approval: NotRequired[ApprovalView | None]
-    condition: NotRequired[ConditionView | None]
-    description: NotRequired[str | None]
-    has_outputs: NotRequired[bool]
-    optional: NotRequired[bool]
-    parent: NotRequired[str | None]
-    persistent: NotRequired[bool]
-    sub_graph: NotRequired[SubGraphView | None]
-    tolerated: NotRequired[bool]
-    when: NotRequired[str | None]
-
-
-class ListedNode(Node):
-    flow: NotRequired[NodeFlow]
+    max_parallel: NotRequired[int | None]
+    nodes: Counts
+    number: int
+    on_deadline: OnDeadline
+    on_failure: OnFailure
+    run: NotRequired[int]
+    state: GraphState
+    submitted_at: str
+    submitted_by: NotRequired[str | None]
+    troubles: NotRequired[list[TroubleView]]
+    warnings: NotRequired[list[WarningView]]
 
 
 LogState = Literal["running", "ended", "missing", "unreachable"]
@@ -675,47 +689,6 @@ class LogChunk(TypedDict):
     omitted_bytes: int
     state: LogState
     text: str
-
-
-class Requirements(TypedDict):
-    requires: NotRequired[dict[str, str]]
-
-
-class NodeDetails(Node, Requirements):
-    pass
-
-
-class StoredFiles(TypedDict):
-    outputs: NotRequired[Outputs | None]
-
-
-class AttemptUsage(TypedDict):
-    cpu_ms: int
-    fence: int
-    out_of_memory: bool
-    peak_memory_bytes: int
-    run_ms: int
-
-
-class UsageSummary(TypedDict):
-    attempts: int
-    cpu_ms: int
-    out_of_memory: int
-    peak_memory_bytes: int
-    requested_cpu_us: int
-    requested_memory_bytes: int
-    run_ms: int
-
-
-class NodeResources(TypedDict):
-    attempts: NotRequired[list[AttemptUsage]]
-    request: NotRequired[Amounts | None]
-    used: NotRequired[UsageSummary | None]
-
-
-class NodeReport(NodeDetails, StoredFiles):
-    flow: NotRequired[NodeFlow]
-    resources: NotRequired[NodeResources]
 
 
 AlarmName = Literal[
@@ -776,26 +749,6 @@ class OverviewReady(TypedDict):
     model: int
 
 
-TokenRole = Literal["read", "submit", "operate"]
-
-
-class Overview(TypedDict):
-    alarms: list[Alarm]
-    cluster_id: str
-    epoch: int
-    foragers: int
-    leader: NotRequired[int | None]
-    lease_ttl_ms: int
-    member: int
-    members: list[MemberOverview]
-    open_attempts: int
-    ready: OverviewReady
-    ready_foragers: int
-    role: TokenRole
-    token: NotRequired[str | None]
-    wall_ms: int
-
-
 class MemberRedundancy(TypedDict):
     connected: bool
     generation: int
@@ -812,9 +765,26 @@ class Redundancy(TypedDict):
     spares: int
 
 
-class OverviewDetails(Overview):
+TokenRole = Literal["read", "submit", "operate"]
+
+
+class Overview(TypedDict):
+    alarms: list[Alarm]
+    cluster_id: str
+    epoch: int
+    foragers: int
+    leader: NotRequired[int | None]
+    lease_ttl_ms: int
+    member: int
+    members: list[MemberOverview]
+    open_attempts: int
+    ready: OverviewReady
+    ready_foragers: int
     redundancy: NotRequired[Redundancy | None]
+    role: TokenRole
     silence_limit_ms: NotRequired[int | None]
+    token: NotRequired[str | None]
+    wall_ms: int
 
 
 class ResultView(TypedDict):
@@ -824,26 +794,6 @@ class ResultView(TypedDict):
 
 class RetriedGraph(Graph):
     new: bool
-    run: int
-
-
-class ScheduleDetails(Schedule):
-    graph: dict[str, Any]
-    history: list[Run]
-    params: dict[str, str]
-    tzdb: str
-
-
-class Blocker(TypedDict):
-    detail: str
-    forager: NotRequired[str | None]
-    graph: str
-    node: NotRequired[str | None]
-
-
-class ScheduleReport(ScheduleDetails):
-    blocked_by: NotRequired[list[Blocker]]
-    bundle: NotRequired[str | None]
 
 
 class SubmittedBatch(TypedDict):
@@ -885,3 +835,33 @@ class Tool(TypedDict):
 
 class TriggeredRun(Run):
     new: bool
+
+
+# Deprecated names of earlier releases.
+AttemptReportPage = AttemptPage
+AttemptReport = Attempt
+ForagerDetails = Forager
+ForagerStatus = Forager
+GraphDetails = Graph
+GraphReport = Graph
+ListedGraph = Graph
+ListedNode = Node
+NodeDetails = Node
+NodeReport = Node
+OverviewDetails = Overview
+ScheduleDetails = Schedule
+ScheduleReport = Schedule
+
+
+class FlowCounts(TypedDict):
+    approvals: NotRequired[int]
+    failed_parents: NotRequired[int]
+    tolerated: NotRequired[int]
+
+
+class Requirements(TypedDict):
+    requires: NotRequired[dict[str, str]]
+
+
+class StoredFiles(TypedDict):
+    outputs: NotRequired[Outputs | None]

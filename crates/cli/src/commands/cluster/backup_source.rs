@@ -3,7 +3,7 @@
 use std::io::Cursor;
 use std::path::Path;
 
-use antfarm_client::views::StoredBackup;
+use antfarm_client::views::Backup;
 use antfarm_env::{Env, SystemEnvironment};
 use antfarm_model::{LogIndex, Namespace, WallTime};
 use antfarm_queen::{QueenOptions, list_backups};
@@ -63,7 +63,7 @@ pub(super) fn open_configured(options: &QueenOptions) -> anyhow::Result<Store> {
     open(&options.backup_store().ok_or_else(missing)?)
 }
 
-pub(super) async fn list(store: &Store) -> anyhow::Result<Vec<StoredBackup>> {
+pub(super) async fn list(store: &Store) -> anyhow::Result<Vec<Backup>> {
     let now = WallTime(Env::new(SystemEnvironment::current()).wall_ms());
     list_backups(store, now).await.map_err(|error| Stop::unknown(error.to_string()))
 }
@@ -85,16 +85,16 @@ fn open(config: &StoreConfig) -> anyhow::Result<Store> {
 async fn newest(store: Store, of: Option<Namespace>, console: &Console) -> anyhow::Result<(Store, String)> {
     let url = store.url();
     let mut found = list(&store).await.map_err(|error| Stop::unknown(format!("{error}; {SOURCES}")))?;
-    found.retain(|it| of.is_none_or(|uid| uid.to_string() == it.backup.cluster_uid));
-    let last_confirmed = found.iter().find(|it| it.confirmed).map(|it| it.backup.url.clone());
-    found.dedup_by(|older, newest| older.backup.cluster_uid == newest.backup.cluster_uid);
+    found.retain(|it| of.is_none_or(|uid| uid.to_string() == it.cluster_uid));
+    let last_confirmed = found.iter().find(|it| it.confirmed).map(|it| it.url.clone());
+    found.dedup_by(|older, newest| older.cluster_uid == newest.cluster_uid);
     match found.as_slice() {
         [] => {
             let of = of.map(|uid| format!(" of the cluster {uid}")).unwrap_or_default();
             Err(Stop::refused(format!("{url} has no verified backup{of}; {SOURCES}")))
         }
-        [StoredBackup { backup, confirmed }] => {
-            if let Some(url) = last_confirmed.filter(|_| !confirmed) {
+        [backup] => {
+            if let Some(url) = last_confirmed.filter(|_| !backup.confirmed) {
                 console.notice(&format!(
                     "warning: no second queen confirmed the newest backup. If the cluster had the alarm `digests_differ`, \
                      restore the last confirmed one instead: {url}"

@@ -2,7 +2,8 @@
 
 use std::path::PathBuf;
 
-use antfarm_client::views::{StoredBackup, StoredBackups};
+use antfarm_client::view;
+use antfarm_client::views::{self, Backup};
 use antfarm_model::Span;
 use clap::Args;
 
@@ -30,25 +31,23 @@ pub(super) struct Backups {
 impl Backups {
     pub(super) fn run(&self, global: &Global, console: &Console) -> anyhow::Result<Exit> {
         let Some(config) = &self.config else {
-            return connection::with(global, async |client| print(&client.stored_backups().await?, console));
+            return connection::with(global, async |client| print(&client.list_backups().await?, console));
         };
         let (_, options) = offline::read_config(config, &[])?;
         daemon::block_on(async {
             let store = open_configured(&options)?;
-            let found = StoredBackups {
+            let found = view!(views::Backups {
                 url: Some(store.url().to_owned()),
                 every_ms: options.backup_every.map(|every| every.0),
                 keep: options.backups_kept(),
-                cluster_uid: None,
-                error: None,
                 backups: list(&store).await?,
-            };
+            });
             print(&found, console)
         })
     }
 }
 
-fn print(list: &StoredBackups, console: &Console) -> anyhow::Result<Exit> {
+fn print(list: &views::Backups, console: &Console) -> anyhow::Result<Exit> {
     console.result(list, || {
         let schedule = match list.every_ms {
             Some(every) => format!("every {}, keeping {}", Span(every), list.keep),
@@ -63,21 +62,20 @@ fn print(list: &StoredBackups, console: &Console) -> anyhow::Result<Exit> {
     Ok(Exit::Done)
 }
 
-pub(super) fn render(backups: &[StoredBackup]) -> String {
+pub(super) fn render(backups: &[Backup]) -> String {
     let mut table = Table::new(&["cluster", "taken", "graphs", "open", "foragers", "bytes", "confirmed", "url"]);
-    let all: Vec<_> = backups.iter().map(|stored| stored.backup.clone()).collect();
-    for StoredBackup { backup, confirmed } in backups {
+    for backup in backups {
         table.row([
-            or_dash(backup.cluster_id.as_ref()) + if backup.looks_accidental(&all) { " (empty?)" } else { "" },
+            or_dash(backup.cluster_id.as_ref()) + if backup.looks_accidental(backups) { " (empty?)" } else { "" },
             backup.taken_at.clone().unwrap_or_else(|| "unknown: damaged receipt".to_owned()),
             or_dash(backup.graphs.as_ref()),
             or_dash(backup.open_graphs.as_ref()),
             or_dash(backup.foragers.as_ref()),
             backup.bytes.to_string(),
-            if *confirmed { "yes" } else { "no" }.to_owned(),
+            if backup.confirmed { "yes" } else { "no" }.to_owned(),
             backup.url.clone(),
         ]);
     }
     let note = "\n(empty?): no forager joined this cluster, so its queens probably started without their data\n";
-    table.render() + if all.iter().any(|backup| backup.looks_accidental(&all)) { note } else { "" }
+    table.render() + if backups.iter().any(|backup| backup.looks_accidental(backups)) { note } else { "" }
 }

@@ -77,7 +77,7 @@ impl Decide {
             None => (None, None),
         };
         if let Some(graph) = graph {
-            client.graph(graph).await?; // a misspelled id must not look like an empty selection
+            client.show_graph(graph).await?; // a misspelled id must not look like an empty selection
         }
         let mut review =
             client.restore_review(&RestoreQuery { graph: graph.map(str::to_owned), foragers: None }).await?;
@@ -144,7 +144,8 @@ impl Decide {
                 waiting.by_ref().take(CONCURRENT - in_flight.len()).cloned()
             {
                 let (client, body) = (client.clone(), self.decision.request(fence, result)?);
-                in_flight.spawn(async move { (client.decide(&graph, &node, &body).await, format!("{graph}/{node}")) });
+                in_flight
+                    .spawn(async move { (client.decide_node(&graph, &node, &body).await, format!("{graph}/{node}")) });
             }
             match in_flight.join_next().await.transpose()? {
                 None => return Ok(decided),

@@ -31,7 +31,7 @@ pub(super) fn links(health: &ClusterHealth) -> String {
 /// Scrubs one queen at a time, so that a majority keeps its disks to itself.
 pub(super) async fn scrub(client: &Client, global: &Global, console: &Console) -> anyhow::Result<Exit> {
     let (mut table, mut scrubbed, mut unknown) = (Table::new(&["member", "files"]), Vec::new(), Vec::new());
-    for member in client.cluster_status().await?.cluster.members {
+    for member in client.show_cluster().await?.members {
         let result = connection::client(global, &[format!("{}{}", client.scheme(), member.http)])?.scrub().await;
         let files = match &result {
             Ok(Some(Scrubbed { damage: Some(damage), .. })) => damage.clone(),

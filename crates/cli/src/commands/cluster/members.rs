@@ -139,7 +139,7 @@ impl Add {
         let began = Instant::now();
         let mut goal = 0;
         loop {
-            let cluster = client.cluster().await?;
+            let cluster = client.show_cluster().await?;
             if goal == 0 {
                 goal = super::committed(&cluster);
             }

@@ -1,7 +1,7 @@
 //! `antfarm forager undrain`, `remove` and `revoke`: the commands that change a forager's state at once.
 
 use antfarm_client::Client;
-use antfarm_client::views::ForagerView;
+use antfarm_client::views::Forager;
 use antfarm_model::Name;
 use clap::Args;
 use serde_json::json;
@@ -49,7 +49,7 @@ impl Revoke {
     pub(super) async fn run(&self, client: &Client, console: &Console) -> anyhow::Result<Exit> {
         let revoked = client.revoke_forager(self.name.as_str()).await?;
         console.result(&revoked, || format!("{} revoked\n", revoked.name))?;
-        if client.forager(&revoked.name).await.is_err_and(|error| error.is_not_found()) {
+        if client.show_forager(&revoked.name).await.is_err_and(|error| error.is_not_found()) {
             console.info("no forager of this name is registered; check the spelling with `antfarm forager list`");
         }
         Ok(Exit::Done)
@@ -68,13 +68,13 @@ impl Undrain {
     pub(super) async fn run(&self, client: &Client, console: &Console) -> anyhow::Result<Exit> {
         let mut foragers = Vec::new();
         for name in &self.names {
-            foragers.push(client.undrain(name).await?);
+            foragers.push(client.undrain_forager(name).await?);
         }
         print(&foragers, console)
     }
 }
 
-pub(super) fn print(foragers: &[ForagerView], console: &Console) -> anyhow::Result<Exit> {
+pub(super) fn print(foragers: &[Forager], console: &Console) -> anyhow::Result<Exit> {
     let lines = || table::lines(foragers.iter().map(|forager| format!("{} {}", forager.name, forager.state)));
     console.result(&json!({"foragers": foragers}), lines)?;
     Ok(Exit::Done)

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use antfarm_client::api::ForagerState;
-use antfarm_client::views::{ForagerView, HeldView};
+use antfarm_client::views::{Forager, HeldView};
 use antfarm_client::{Client, ClientError};
 use antfarm_model::Span;
 use clap::Args;
@@ -42,7 +42,7 @@ impl Drain {
     pub(super) async fn run(&self, client: &Client, console: &Console) -> anyhow::Result<Exit> {
         let (began, mut foragers) = (Instant::now(), Vec::new());
         for name in &self.names {
-            foragers.push(client.drain(name).await?);
+            foragers.push(client.drain_forager(name).await?);
         }
         if !self.wait {
             return print(&foragers, console);
@@ -68,7 +68,7 @@ impl Drain {
     async fn until_idle(
         &self,
         began: Instant,
-        foragers: &mut [ForagerView],
+        foragers: &mut [Forager],
         client: &Client,
         console: &Console,
     ) -> anyhow::Result<()> {
@@ -99,15 +99,15 @@ impl Drain {
     }
 }
 
-async fn refresh(foragers: &mut [ForagerView], client: &Client) -> Result<(), ClientError> {
+async fn refresh(foragers: &mut [Forager], client: &Client) -> Result<(), ClientError> {
     for forager in foragers {
-        *forager = client.forager(&forager.name).await?;
+        *forager = client.show_forager(&forager.name).await?;
     }
     Ok(())
 }
 
 /// Why the drain of a forager did not finish cleanly, if it did not.
-fn failure(forager: &ForagerView, was_busy: bool) -> Option<String> {
+fn failure(forager: &Forager, was_busy: bool) -> Option<String> {
     let (name, open) = (&forager.name, open_attempts(forager));
     if !forager.draining {
         return Some(format!("{name} was undrained during the wait"));
@@ -126,6 +126,6 @@ fn failure(forager: &ForagerView, was_busy: bool) -> Option<String> {
     Some(format!("{name} is still draining, with open attempts: {}", named.join(", ")))
 }
 
-fn open_attempts(ForagerView { open_attempts: open, .. }: &ForagerView) -> u64 {
+fn open_attempts(Forager { open_attempts: open, .. }: &Forager) -> u64 {
     open.cpu + open.io + open.model
 }

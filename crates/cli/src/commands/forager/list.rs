@@ -1,7 +1,7 @@
 //! `antfarm forager list`: the foragers of a cluster.
 
 use antfarm_client::api::ForagerState;
-use antfarm_client::views::{ForagerDetails, ForagerStatus, ForagerView};
+use antfarm_client::views::Forager;
 use antfarm_client::{Client, Page};
 use clap::Args;
 use serde_json::json;
@@ -26,23 +26,23 @@ pub(super) struct List {
 
 impl List {
     pub(super) async fn run(&self, client: &Client, console: &Console) -> anyhow::Result<Exit> {
-        let mut foragers = statuses(client).await?;
+        let mut foragers = all(client).await?;
         let none_registered = foragers.is_empty();
         if self.active {
-            foragers.retain(|ForagerStatus { details, .. }| {
-                !matches!(details.forager.state(), ForagerState::Lost | ForagerState::Stopped | ForagerState::Revoked)
+            foragers.retain(|forager| {
+                !matches!(forager.state(), ForagerState::Lost | ForagerState::Stopped | ForagerState::Revoked)
             });
         }
         let revoked = if self.active { Vec::new() } else { client.revoked_foragers().await? };
         let columns = ["forager", "state", "slots", "free", "running", "heartbeat", "version", "tools", "labels"];
-        let columns = &columns[..columns.len() - usize::from(foragers.iter().all(|one| one.details.labels.is_empty()))];
+        let columns = &columns[..columns.len() - usize::from(foragers.iter().all(|one| one.labels.is_empty()))];
         let mut table = Table::new(columns);
-        for status @ ForagerStatus { details: ForagerDetails { forager, labels }, version, .. } in &foragers {
+        for forager @ Forager { labels, version, .. } in &foragers {
             let open = forager.open_attempts.cpu + forager.open_attempts.io + forager.open_attempts.model;
             let queued = open.saturating_sub(forager.slots.into());
             let row = [
                 forager.name.clone(),
-                state_with_restrictions(status),
+                state_with_restrictions(forager),
                 forager.slots.to_string(),
                 forager.free_slots.to_string(),
                 if queued > 0 { format!("{} + {queued} queued", forager.slots) } else { open.to_string() },
@@ -53,9 +53,7 @@ impl List {
             ];
             table.row(row.into_iter().take(columns.len()));
         }
-        for revoked in
-            revoked.iter().filter(|revoked| foragers.iter().all(|one| one.details.forager.name != revoked.name))
-        {
+        for revoked in revoked.iter().filter(|revoked| foragers.iter().all(|one| one.name != revoked.name)) {
             let known = [revoked.name.clone(), ForagerState::Revoked.into()];
             table.row(known.into_iter().chain(std::iter::repeat("-".to_owned())).take(columns.len()));
         }
@@ -71,29 +69,25 @@ impl List {
     }
 }
 
-fn state_with_restrictions(status: &ForagerStatus) -> String {
-    let ForagerView { state, tool_quarantines, .. } = &status.details.forager;
+fn state_with_restrictions(forager: &Forager) -> String {
+    let Forager { state, tool_quarantines, .. } = forager;
     let tools = match &tool_quarantines[..] {
         [] => None,
         [only] => Some(format!("{} quarantined", only.tool)),
         several => Some(format!("{} tools quarantined", several.len())),
     };
-    let commands = match status.command_quarantines.len() {
+    let commands = match forager.command_quarantines.len() {
         0 => None,
         1 => Some("1 command quarantined".to_owned()),
         several => Some(format!("{several} commands quarantined")),
     };
-    let disk = status.disk_full.then(|| "disk full".to_owned());
+    let disk = forager.disk_full.then(|| "disk full".to_owned());
     let notes: Vec<String> = [disk, tools, commands].into_iter().flatten().collect();
     if notes.is_empty() { state.clone() } else { format!("{state} ({})", notes.join(", ")) }
 }
 
 /// All foragers that have registered.
-pub(crate) async fn all(client: &Client) -> anyhow::Result<Vec<ForagerView>> {
-    Ok(statuses(client).await?.into_iter().map(|status| status.details.forager).collect())
-}
-
-async fn statuses(client: &Client) -> anyhow::Result<Vec<ForagerStatus>> {
-    let fetch = async |page: &Page| client.forager_statuses(page).await.map(|list| (list.foragers, list.next));
+pub(crate) async fn all(client: &Client) -> anyhow::Result<Vec<Forager>> {
+    let fetch = async |page: &Page| client.list_foragers(page).await.map(|list| (list.foragers, list.next));
     Ok(pages::all(Page::default(), fetch).await?)
 }

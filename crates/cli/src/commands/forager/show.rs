@@ -2,7 +2,7 @@
 
 use antfarm_client::Client;
 use antfarm_client::api::ForagerState;
-use antfarm_client::views::{ForagerDetails, ForagerStatus, ForagerView, ForagerWorkers, RevokedForager};
+use antfarm_client::views::{Forager, ForagerWorkers, RevokedForager};
 use clap::Args;
 
 use crate::commands::token::time_and_author;
@@ -24,18 +24,16 @@ pub(super) struct Show {
 
 impl Show {
     pub(super) async fn run(&self, client: &Client, console: &Console) -> anyhow::Result<Exit> {
-        let status = client.forager_status(&self.name).await?;
-        let forager = &status.details.forager;
+        let forager = client.show_forager(&self.name).await?;
         let revoked =
             if forager.state() == ForagerState::Revoked { client.revoked_foragers().await? } else { Vec::new() };
         let revoked = revoked.iter().find(|revoked| revoked.name == forager.name);
-        console.result(&status, || format!("{}{}", summary(&status, revoked), listing(forager)))?;
+        console.result(&forager, || format!("{}{}", summary(&forager, revoked), listing(&forager)))?;
         Ok(Exit::Done)
     }
 }
 
-fn summary(status: &ForagerStatus, revoked: Option<&RevokedForager>) -> String {
-    let ForagerDetails { forager, labels } = &status.details;
+fn summary(forager: &Forager, revoked: Option<&RevokedForager>) -> String {
     let open = &forager.open_attempts;
     let limits =
         [("cpu", forager.class_slots.cpu), ("io", forager.class_slots.io), ("model", forager.class_slots.model)];
@@ -58,7 +56,7 @@ fn summary(status: &ForagerStatus, revoked: Option<&RevokedForager>) -> String {
     rows.extend(
         (forager.prefetch > 0).then(|| ("prefetch", format!("{} attempts beyond its slots", forager.prefetch))),
     );
-    if let Some(resources) = &status.resources {
+    if let Some(resources) = &forager.resources {
         let meaning = match resources.enforcement.as_str() {
             "cgroup" => " (the kernel limits memory and CPU time)",
             "watch" => " (the keeper kills a program at its memory limit; CPU time is not limited)",
@@ -68,24 +66,23 @@ fn summary(status: &ForagerStatus, revoked: Option<&RevokedForager>) -> String {
         rows.push(("enforcement", format!("{}{meaning}", resources.enforcement)));
         rows.extend(resources.reserved_for.clone().map(|node| ("reserved for", node)));
     }
-    rows.extend(status.workers.map(|ForagerWorkers { starting, busy, idle, started, crashed }| {
+    rows.extend(forager.workers.map(|ForagerWorkers { starting, busy, idle, started, crashed }| {
         (
             "workers",
             format!("{busy} busy, {idle} idle, {starting} starting; {started} started, {crashed} crashed at start"),
         )
     }));
-    rows.extend(status.version.clone().map(|version| ("version", version)));
-    rows.extend(words::labels(labels).map(|labels| ("labels", labels)));
+    rows.extend(forager.version.clone().map(|version| ("version", version)));
+    rows.extend(words::labels(&forager.labels).map(|labels| ("labels", labels)));
     rows.extend(
         revoked.map(|revoked| ("revoked", time_and_author(&revoked.revoked_at, revoked.revoked_by.as_deref()))),
     );
-    rows.extend(restrictions(status).into_iter().map(|text| ("restricted", text)));
+    rows.extend(restrictions(forager).into_iter().map(|text| ("restricted", text)));
     table::fields(&rows)
 }
 
 /// Describes what keeps work off the forager, and how to lift a quarantine.
-fn restrictions(status: &ForagerStatus) -> Vec<String> {
-    let forager = &status.details.forager;
+fn restrictions(forager: &Forager) -> Vec<String> {
     let remedy = format!("`antfarm forager undrain {}` ends it at once", forager.name);
     let quarantine = forager.quarantine.iter().map(|quarantine| {
         let last = quarantine.reason.as_ref().map(|reason| format!(" (last: {reason})")).unwrap_or_default();
@@ -98,7 +95,7 @@ fn restrictions(status: &ForagerStatus) -> Vec<String> {
             seconds(quarantine.left_ms)
         )
     });
-    let commands = status.command_quarantines.iter().map(|quarantine| {
+    let commands = forager.command_quarantines.iter().map(|quarantine| {
         let (node, failures) = (quarantine.node.as_deref().unwrap_or("a removed node"), quarantine.failures);
         format!(
             "no work with the command of {node} for {} s after {failures} consecutive immediate failures; {remedy}",
@@ -109,7 +106,7 @@ fn restrictions(status: &ForagerStatus) -> Vec<String> {
         .backoffs
         .iter()
         .map(|backoff| format!("not {}/{} for {} ms after rejecting it", backoff.graph, backoff.node, backoff.left_ms));
-    let disk = status.disk_full.then(|| "no work until its disk has room again".to_owned());
+    let disk = forager.disk_full.then(|| "no work until its disk has room again".to_owned());
     quarantine.chain(disk).chain(tools).chain(commands).chain(backoffs).collect()
 }
 
@@ -117,7 +114,7 @@ fn seconds(millis: u64) -> u64 {
     millis.div_ceil(1_000)
 }
 
-fn listing(forager: &ForagerView) -> String {
+fn listing(forager: &Forager) -> String {
     let Some(attempts) = forager.attempts.as_ref().filter(|attempts| !attempts.is_empty()) else {
         return String::new();
     };

@@ -1,7 +1,7 @@
 //! `antfarm graph cancel`, `pause` and `delete`: the commands that stop or remove graphs.
 
 use antfarm_client::api::GraphState;
-use antfarm_client::views::GraphView;
+use antfarm_client::views::Graph;
 use antfarm_client::{Client, ClientError};
 use clap::Args;
 use serde_json::json;
@@ -54,13 +54,13 @@ impl Cancel {
     pub(super) async fn run(&self, client: &Client, console: &Console) -> anyhow::Result<Exit> {
         let mut graphs = Vec::new();
         for id in &self.ids {
-            let graph = client.cancel_with(id, (self.cleanup || self.no_cleanup).then_some(self.cleanup)).await?;
+            let graph = client.cancel_graph(id, (self.cleanup || self.no_cleanup).then_some(self.cleanup)).await?;
             for warning in &graph.warnings {
                 console.notice(&format!("antfarm: warning: {id}: {}", warning.message));
             }
             graphs.push(graph);
         }
-        let line = |graph @ GraphView { id, state, .. }: &GraphView| {
+        let line = |graph @ Graph { id, state, .. }: &Graph| {
             if matches!(graph.state(), GraphState::Running | GraphState::Paused) {
                 format!("{id} is cleaning up; `antfarm graph wait {id}` waits until it is cancelled")
             } else {
@@ -74,7 +74,7 @@ impl Cancel {
 
 impl Pause {
     pub(super) async fn run(&self, client: &Client, console: &Console) -> anyhow::Result<Exit> {
-        each(&self.ids, console, async |id| client.pause(id).await).await
+        each(&self.ids, console, async |id| client.pause_graph(id).await).await
     }
 }
 
@@ -93,7 +93,7 @@ impl Delete {
 pub(super) async fn each(
     ids: &[String],
     console: &Console,
-    change: impl AsyncFn(&str) -> Result<GraphView, ClientError>,
+    change: impl AsyncFn(&str) -> Result<Graph, ClientError>,
 ) -> anyhow::Result<Exit> {
     let mut graphs = Vec::new();
     for id in ids {
@@ -103,7 +103,7 @@ pub(super) async fn each(
     Ok(Exit::Done)
 }
 
-pub(super) fn print(graphs: &[GraphView], console: &Console) -> anyhow::Result<()> {
+pub(super) fn print(graphs: &[Graph], console: &Console) -> anyhow::Result<()> {
     let lines = || table::lines(graphs.iter().map(|graph| format!("{} {}", graph.id, graph.state)));
     console.result(&json!({"graphs": graphs}), lines)
 }

@@ -1,6 +1,6 @@
 //! `antfarm graph list`: the graphs of a cluster.
 
-use antfarm_client::views::{FlowCounts, ListedGraph};
+use antfarm_client::views::Graph;
 use antfarm_client::{Client, Page};
 use clap::Args;
 use serde_json::json;
@@ -39,18 +39,18 @@ pub(super) struct List {
 impl List {
     pub(super) async fn run(&self, client: &Client, console: &Console) -> anyhow::Result<Exit> {
         let fetch = async |page: &Page| {
-            if !self.archived {
-                return client.graphs_with_flow(page).await.map(|list| (list.graphs, list.next));
-            }
-            let list = client.archived_graphs(page, self.search.as_deref()).await?;
-            let rows = list.graphs.into_iter().map(|graph| ListedGraph { graph, flow: FlowCounts::default() });
-            Ok((rows.collect(), list.next))
+            let list = if self.archived {
+                client.list_archived_graphs(page, self.search.as_deref()).await?
+            } else {
+                client.list_graphs(page).await?
+            };
+            Ok((list.graphs, list.next))
         };
         let first = Page { state: self.state.clone(), ..Page::default() };
         let (graphs, more) = pages::up_to(first, self.limit, fetch).await?;
         let mut table = Table::new(&["graph", "state", "nodes", "done", "running", "failed", "submitted", "finished"]);
-        for row @ ListedGraph { graph, .. } in &graphs {
-            let (done, failed) = done_and_failed(row);
+        for graph in &graphs {
+            let (done, failed) = done_and_failed(graph);
             let (nodes, finished) = (&graph.nodes, or_dash(graph.finished_at.as_ref()));
             table.row([
                 if self.archived { format!("{}@{}", graph.id, graph.number) } else { graph.id.clone() },
@@ -78,7 +78,7 @@ impl List {
 }
 
 /// Counts a tolerated failure as done, and a failure in a sub-graph only once.
-fn done_and_failed(ListedGraph { graph, flow }: &ListedGraph) -> (u32, u32) {
+fn done_and_failed(graph @ Graph { flow, .. }: &Graph) -> (u32, u32) {
     let (nodes, excused) = (&graph.nodes, flow.tolerated + flow.failed_parents);
     if graph.state == "succeeded" {
         // An archived row has no `flow`, but every failure of a graph that succeeded was tolerated.

@@ -32,7 +32,7 @@ pub(super) struct Resume {
 impl Resume {
     pub(super) async fn run(&self, client: &Client, console: &Console) -> anyhow::Result<Exit> {
         if !self.restored {
-            return each(&self.ids, console, async |id| client.resume_restored(id, self.deadlines).await).await;
+            return each(&self.ids, console, async |id| client.resume_graph(id, self.deadlines).await).await;
         }
         let review = client.restore_review(&RestoreQuery { graph: None, foragers: Some(false) }).await?;
         let (mut resumed, mut overdue) = (Vec::new(), 0);
@@ -41,7 +41,7 @@ impl Resume {
                 console.info(&format!("{} stays paused, because it was paused on request", graph.id));
                 continue;
             }
-            match client.resume_restored(&graph.id, self.deadlines).await {
+            match client.resume_graph(&graph.id, self.deadlines).await {
                 Err(ClientError::Refused(problem)) if problem.problem_type() == ProblemType::ConfirmationRequired => {
                     console.notice(&format!("{} stays paused: {problem}", graph.id));
                     overdue += 1;

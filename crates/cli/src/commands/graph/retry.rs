@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use antfarm_client::api::ProblemType;
 use antfarm_client::api::requests::RetryRequest;
-use antfarm_client::api::views::RetriedGraph;
+use antfarm_client::api::views::GraphRetry;
 use antfarm_client::{Client, ClientError};
 use clap::Args;
 use tokio::time::{Instant, sleep};
@@ -51,12 +51,12 @@ impl Retry {
     pub(super) async fn run(&self, client: &Client, console: &Console) -> anyhow::Result<Exit> {
         let run = match self.run {
             Some(run) => run,
-            None => client.graph_details(&self.id).await?.run,
+            None => client.show_graph(&self.id).await?.run(),
         };
         let retried = self.send(run, client, console).await?;
-        let RetriedGraph { graph, run: current, new } = &retried;
-        let (id, nodes) = (&graph.id, &graph.nodes);
-        let text = match (*new, *current > run || graph.finished_at.is_none()) {
+        let GraphRetry { graph, new, .. } = &retried;
+        let (id, nodes, current) = (&graph.id, &graph.nodes, graph.run());
+        let text = match (*new, current > run || graph.finished_at.is_none()) {
             (true, _) => {
                 format!("{id} retried as run {current}; {} of {} already succeeded", nodes.succeeded, nodes.total)
             }
@@ -71,12 +71,12 @@ impl Retry {
         Ok(Exit::Done)
     }
 
-    async fn send(&self, run: u32, client: &Client, console: &Console) -> Result<RetriedGraph, ClientError> {
+    async fn send(&self, run: u32, client: &Client, console: &Console) -> Result<GraphRetry, ClientError> {
         let request =
             RetryRequest { run: Some(run), from: self.from.clone(), repeat_irrevocable: self.repeat_irrevocable };
         let (began, mut is_announced) = (Instant::now(), false);
         loop {
-            match client.retry(&self.id, &request).await {
+            match client.retry_graph(&self.id, &request).await {
                 Err(ClientError::Refused(problem))
                     if problem.problem_type() == ProblemType::AttemptsStopping
                         && began.elapsed() < MAX_WAIT_FOR_ATTEMPTS => {}

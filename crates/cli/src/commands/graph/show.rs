@@ -1,8 +1,8 @@
 //! `antfarm graph show`: prints one graph, and optionally its nodes.
 
 use antfarm_client::api::InstanceState;
-use antfarm_client::views::{GraphFlow, GraphReport, GraphView, ListedNode, NodeFlow};
-use antfarm_client::{Client, GraphWatch, Page, Seen};
+use antfarm_client::views::{Graph, Node, NodeFlowView};
+use antfarm_client::{Client, Page, Seen, Watch};
 use clap::Args;
 use clap::builder::PossibleValuesParser;
 use serde_json::json;
@@ -47,28 +47,20 @@ pub(super) struct Show {
 
 impl Show {
     pub(super) async fn run(&self, client: &Client, console: &Console) -> anyhow::Result<Exit> {
-        let mut report = client.graph_report(&self.id).await?;
-        if self.follow && !report.archived {
-            let graph = follow(client.watch_graph(&self.id).await?, console).await?;
-            let finished = watch::finished(graph, client, console).await;
-            (report.details.graph, report.masked_results) = (finished.graph, finished.masked_results);
-            report.flow = finished.flow;
+        let mut graph = client.show_graph(&self.id).await?;
+        if self.follow && !graph.archived {
+            graph = watch::finished(follow(client.watch(&self.id).await?, console).await?, client, console).await;
         }
-        let (graph, by) = (&report.details.graph, Some(&report));
-        let hints = if report.archived {
-            hints::of_archived(&self.id, graph, &report.flow)
-        } else {
-            hints::of(graph, &report.flow)
-        };
+        let hints = hints::of(&self.id, &graph);
         if !self.nodes && self.state.is_none() && self.parent.is_none() {
-            console.result(&report, || summary(graph, &report.flow, by))?;
+            console.result(&graph, || summary(&graph) + &approvals(&graph))?;
             console.hint(&hints);
             return Ok(Exit::Done);
         }
         let nodes = self.all_nodes(client).await?;
-        let mut document = json!(report);
+        let mut document = json!(graph);
         document["node_list"] = json!(nodes);
-        console.result(&document, || format!("{}\n{}", summary(graph, &report.flow, by), listing(&nodes)))?;
+        console.result(&document, || format!("{}{}\n{}", summary(&graph), approvals(&graph), listing(&nodes)))?;
         console.hint(&hints);
         if nodes.len() >= MAX_NODES {
             console.info(&format!("only the first {MAX_NODES} are listed; filter them with --state or --parent"));
@@ -76,18 +68,18 @@ impl Show {
         Ok(Exit::Done)
     }
 
-    async fn all_nodes(&self, client: &Client) -> anyhow::Result<Vec<ListedNode>> {
+    async fn all_nodes(&self, client: &Client) -> anyhow::Result<Vec<Node>> {
         let fetch = async |page: &Page| {
-            client.nodes_with_flow(&self.id, self.parent.as_deref(), page).await.map(|list| (list.nodes, list.next))
+            client.list_nodes(&self.id, self.parent.as_deref(), page).await.map(|list| (list.nodes, list.next))
         };
         Ok(pages::collect(Page { state: self.state.clone(), ..Page::default() }, MAX_NODES, fetch).await?)
     }
 }
 
 /// Prints the graph and its events until it ends. The caller prints the final state.
-async fn follow(watch: GraphWatch, console: &Console) -> anyhow::Result<GraphView> {
+async fn follow(watch: Watch, console: &Console) -> anyhow::Result<Graph> {
     if watch.graph().finished_at.is_none() {
-        console.result(watch.graph(), || summary(watch.graph(), watch.flow(), None))?;
+        console.result(watch.graph(), || summary(watch.graph()))?;
     }
     let ended = watch::watch_updates(watch, console, false, |watch, seen| {
         console.ensure_open()?;
@@ -95,25 +87,23 @@ async fn follow(watch: GraphWatch, console: &Console) -> anyhow::Result<GraphVie
             Seen::Event(event) => console.result(&event.document, || describe(event)),
             Seen::Gap => {
                 console.notice("some events are no longer available; showing the current state of the graph");
-                console.result(watch.graph(), || summary(watch.graph(), watch.flow(), None))
+                console.result(watch.graph(), || summary(watch.graph()))
             }
         }
     });
     ended.await
 }
 
-fn summary(graph: &GraphView, flow: &GraphFlow, report: Option<&GraphReport>) -> String {
-    let details = report.map(|report| &report.details);
-    let submitted_by = details.and_then(|details| details.submitted_by.as_deref());
-    let run = details.filter(|details| details.run > 1).map(|details| format!(" (run {})", details.run));
-    let nodes = &graph.nodes;
+fn summary(graph: &Graph) -> String {
+    let Graph { nodes, flow, submitted_by, .. } = graph;
+    let run = (graph.run() > 1).then(|| format!(" (run {})", graph.run()));
     let states = InstanceState::ALL.iter().map(|state| (state, nodes.of(*state)));
     let note =
         |state| if state == InstanceState::Skipped && outcome::not_needed(graph) > 0 { " (not needed)" } else { "" };
     let mut counts = Vec::new();
     for (&state, count) in states {
         if state == InstanceState::Failed {
-            counts.extend(outcome::failure_counts(graph, flow));
+            counts.extend(outcome::failure_counts(graph));
         } else if count > 0 && state != InstanceState::Expired {
             counts.push(format!("{count} {state}{}", note(state)));
         }
@@ -130,7 +120,9 @@ fn summary(graph: &GraphView, flow: &GraphFlow, report: Option<&GraphReport>) ->
         ("nodes", format!("{}: {}", nodes.total, counts.join(", "))),
         (
             "submitted",
-            submitted_by.map_or_else(|| graph.submitted_at.clone(), |by| format!("{} by {by}", graph.submitted_at)),
+            submitted_by
+                .as_ref()
+                .map_or_else(|| graph.submitted_at.clone(), |by| format!("{} by {by}", graph.submitted_at)),
         ),
         ("finished", finished),
     ];
@@ -138,26 +130,21 @@ fn summary(graph: &GraphView, flow: &GraphFlow, report: Option<&GraphReport>) ->
     if graph.state == "cancelled" && flow.cleanup_left > 0 {
         rows.push(("clean-up", format!("{} with `when: always` cancelled", count(flow.cleanup_left.into(), "node"))));
     }
-    rows.extend(details.and_then(|details| details.max_parallel).map(|most| ("max parallel", most.to_string())));
-    rows.extend(report.and_then(|report| report.bundle.clone()).map(|digest| ("bundle", digest)));
-    rows.extend(
-        report.filter(|report| report.archived).map(|_| ("archived", format!("as {}@{}", graph.id, graph.number))),
-    );
-    let mut text = table::fields(&rows);
-    text.push_str(&outcome::problem_lines(graph, flow));
-    // Without a report, the caller follows the graph, and its watch prints the approvals.
-    if report.is_some() {
-        let approvals =
-            flow.pending_approvals.iter().map(outcome::approval).chain(outcome::more_approvals(graph, flow));
-        text.extend(approvals.map(|line| format!("  {line}\n")));
-    }
-    text.extend(report.and_then(|report| report.masked_results.as_ref()).map(outcome::masking));
-    text
+    rows.extend(graph.max_parallel.map(|most| ("max parallel", most.to_string())));
+    rows.extend(graph.bundle.clone().map(|digest| ("bundle", digest)));
+    rows.extend(graph.archived.then(|| ("archived", format!("as {}@{}", graph.id, graph.number))));
+    table::fields(&rows) + &outcome::problem_lines(graph)
 }
 
-fn listing(nodes: &[ListedNode]) -> String {
+/// The lines about pending approvals. A watch prints these itself.
+fn approvals(graph: &Graph) -> String {
+    let lines = graph.flow.pending_approvals.iter().map(outcome::approval).chain(outcome::more_approvals(graph));
+    table::lines(lines.map(|line| format!("  {line}")))
+}
+
+fn listing(nodes: &[Node]) -> String {
     let mut table = Table::new(&["node", "state", "tool", "class", "attempts", "forager", "reason"]);
-    for ListedNode { node, flow } in nodes {
+    for node @ Node { flow, .. } in nodes {
         let state = match &node.instances {
             Some(counts) => format!("{} ({} of {} succeeded)", node.state, counts.succeeded, counts.total),
             None => node.state.clone(),
@@ -175,7 +162,7 @@ fn listing(nodes: &[ListedNode]) -> String {
     table.render()
 }
 
-fn flow_reason(flow: &NodeFlow) -> Option<String> {
+fn flow_reason(flow: &NodeFlowView) -> Option<String> {
     if let Some(failure) = flow.sub_graph.as_ref().and_then(|it| it.failure.as_ref()) {
         return Some(format!("see {}", failure.id));
     }

@@ -30,12 +30,12 @@ pub(super) async fn until_finished(ids: &[String], client: &Client, console: &Co
     let mut graphs = Vec::new();
     for id in ids {
         let message = format!("{id} continues; wait for it again with `antfarm graph wait {id}`");
-        let ended = async { watch::until_ended(client.watch_graph(id).await?, client, console).await };
+        let ended = async { watch::until_ended(client.watch(id).await?, client, console).await };
         graphs.push(unless_interrupted(console, &message, ended).await?);
     }
     console.result(&json!({"graphs": graphs}), || graphs.iter().map(outcome::summary).collect())?;
     for (id, finished) in ids.iter().zip(&graphs) {
-        console.hint(&hints::of_finished(id, finished));
+        console.hint(&hints::of(id, finished));
     }
-    Ok(outcome::worst(graphs.iter().map(|finished| &finished.graph)))
+    Ok(outcome::worst(&graphs))
 }

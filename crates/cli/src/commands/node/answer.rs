@@ -3,7 +3,7 @@
 use antfarm_client::Client;
 use antfarm_client::api::InstanceState;
 use antfarm_client::api::requests::{ApproveRequest, RejectRequest};
-use antfarm_client::views::{DecidedNode, JsonText};
+use antfarm_client::views::{JsonText, NodeDecision};
 use clap::Args;
 
 use super::NodePath;
@@ -54,14 +54,14 @@ impl Approve {
     pub(super) async fn run(&self, client: &Client, console: &Console) -> anyhow::Result<Exit> {
         let (NodePath { graph, node }, RejectRequest { by, why, run }) = (&self.answer.node, self.answer.request());
         let request = ApproveRequest { value: Some(self.value.clone()), by, why, run };
-        print(&client.approve(graph, node, &request).await?, "approved", console)
+        print(&client.approve_node(graph, node, &request).await?, "approved", console)
     }
 }
 
 impl Reject {
     pub(super) async fn run(&self, client: &Client, console: &Console) -> anyhow::Result<Exit> {
         let NodePath { graph, node } = &self.answer.node;
-        print(&client.reject(graph, node, &self.answer.request()).await?, "rejected", console)
+        print(&client.reject_node(graph, node, &self.answer.request()).await?, "rejected", console)
     }
 }
 
@@ -72,7 +72,7 @@ impl Answer {
     }
 }
 
-fn print(answered: &DecidedNode, verb: &str, console: &Console) -> anyhow::Result<Exit> {
+fn print(answered: &NodeDecision, verb: &str, console: &Console) -> anyhow::Result<Exit> {
     let note = match (answered.new, answered.node.state() == InstanceState::Waiting) {
         (false, _) => "; this answer was already recorded, so nothing has changed",
         (true, true) => "; the answer takes effect when the graph reaches the node",

@@ -31,7 +31,7 @@ impl Decide {
     pub(super) async fn run(&self, client: &Client, console: &Console) -> anyhow::Result<Exit> {
         let NodePath { graph, node } = &self.node;
         let body = self.decision.request(self.fence, self.decision.checked_result()?)?;
-        let decided = client.decide(graph, node, &body).await?;
+        let decided = client.decide_node(graph, node, &body).await?;
         console.result(&decided, || {
             let before = if decided.new { "" } else { "; this decision was already recorded, so nothing has changed" };
             format!("{graph}/{node} {}{before}\n", crate::output::words::state_phrase(&decided.node.state))

@@ -43,10 +43,10 @@ impl Explain {
 
 /// Whether the instance, or the one that failed in its sub-graph, had an attempt.
 async fn has_log(client: &Client, graph: &str, node: &str) -> bool {
-    let Ok(report) = client.node_report(graph, node).await else { return false };
+    let Ok(report) = client.show_node(graph, node).await else { return false };
     match report.flow.sub_graph.and_then(|it| it.failure) {
-        Some(failure) => client.node(graph, &failure.id).await.is_ok_and(|node| node.attempts > 0),
-        None => report.details.node.attempts > 0,
+        Some(failure) => client.show_node(graph, &failure.id).await.is_ok_and(|node| node.attempts > 0),
+        None => report.attempts > 0,
     }
 }
 

@@ -6,7 +6,7 @@ use std::io::IsTerminal;
 use std::num::NonZeroUsize;
 
 use antfarm_client::api::ProblemType;
-use antfarm_client::views::{AttemptPage, LogChunkView};
+use antfarm_client::views::{AttemptList, LogChunkView};
 use antfarm_client::{Client, ClientError, Problem};
 use clap::Args;
 use serde_json::json;
@@ -55,9 +55,9 @@ impl Logs {
     async fn failed_inner_node(&self, client: &Client) -> anyhow::Result<Option<NodePath>> {
         let NodePath { graph, node } = &self.node;
         // The attempts are cheaper to read than a node with large arguments.
-        let report = match client.attempts(graph, node).await {
+        let report = match client.list_attempts(graph, node).await {
             Ok(page) if !page.attempts.is_empty() => return Ok(None),
-            Ok(_) | Err(ClientError::Refused(_)) => client.node_report(graph, node).await,
+            Ok(_) | Err(ClientError::Refused(_)) => client.show_node(graph, node).await,
             Err(error) => return Err(error.into()),
         };
         let flow = match report {
@@ -82,7 +82,7 @@ impl Logs {
         let NodePath { graph, node } = &self.node;
         let fence = match self.fence {
             Some(fence) => Some(fence),
-            None => self.select(&client.attempts(graph, node).await?)?,
+            None => self.select(&client.list_attempts(graph, node).await?)?,
         };
         let Some(fence) = fence else {
             return Err(Stop::refused(format!(
@@ -109,7 +109,7 @@ impl Logs {
     }
 
     /// The fence of the attempt that the flags select, or `None` if the node has no attempt yet.
-    fn select(&self, page: &AttemptPage) -> anyhow::Result<Option<u64>> {
+    fn select(&self, page: &AttemptList) -> anyhow::Result<Option<u64>> {
         let (older, node) = (older_count(page), &self.node.node);
         let found = match (self.fence, self.attempt) {
             (Some(fence), _) => page.attempts.iter().find(|attempt| attempt.fence == fence),
@@ -163,6 +163,6 @@ fn warn(console: &Console, problem: &str) {
 }
 
 /// The number of old attempts that `page` only counts and does not list.
-fn older_count(page: &AttemptPage) -> usize {
+fn older_count(page: &AttemptList) -> usize {
     page.older.iter().map(|older| older.count as usize).sum()
 }

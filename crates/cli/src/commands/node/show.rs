@@ -1,9 +1,7 @@
 //! `antfarm node show`: a node's details and attempts.
 
 use antfarm_client::Client;
-use antfarm_client::views::{
-    AnswerView, AttemptPage, AttemptUsage, AttemptView, NodeDetails, NodeFlow, NodeReport, OlderView,
-};
+use antfarm_client::views::{AnswerView, Attempt, AttemptList, AttemptUsage, Node, NodeFlowView, OlderView};
 use antfarm_model::Resources;
 use clap::Args;
 use serde::Serialize;
@@ -35,26 +33,23 @@ pub(super) struct Show {
 #[derive(Debug, Serialize)]
 struct Document<'a> {
     #[serde(flatten)]
-    node: &'a NodeReport,
-    attempt_list: &'a [AttemptView],
+    node: &'a Node,
+    attempt_list: &'a [Attempt],
     older_attempts: &'a [OlderView],
 }
 
 impl Show {
     pub(super) async fn run(&self, client: &Client, console: &Console) -> anyhow::Result<Exit> {
         let NodePath { graph, node } = &self.node;
-        let view = client.node_report(graph, node).await?;
-        let page = match &view.details.node.instances {
-            None => client.attempts(graph, node).await?,
-            Some(_) => AttemptPage { attempts: Vec::new(), older: Vec::new() },
+        let view = client.show_node(graph, node).await?;
+        let page = match &view.instances {
+            None => client.list_attempts(graph, node).await?,
+            Some(_) => AttemptList::default(),
         };
         let document = Document { node: &view, attempt_list: &page.attempts, older_attempts: &page.older };
         console.result(&document, || format!("{}{}", summary(&view), listing(&page, &view.resources.attempts)))?;
         // The archive keeps no files.
-        if view.stored.outputs.is_some()
-            && !console.json()
-            && !client.graph_report(graph).await.is_ok_and(|it| it.archived)
-        {
+        if view.outputs.is_some() && !console.json() && !client.show_graph(graph).await.is_ok_and(|it| it.archived) {
             console.hint(&format!("  its outputs: antfarm node files {}", hints::path(graph, node)));
         }
         if let Some(sub_graph) = view.flow.sub_graph.as_ref().filter(|it| it.started > 0) {
@@ -63,15 +58,15 @@ impl Show {
                 console.hint(&format!("  the failure: antfarm node show {}", hints::path(graph, &failure.id)));
             }
         }
-        if view.flow.approval.is_some_and(|it| it.pending) && view.details.node.instances.is_none() {
+        if view.flow.approval.is_some_and(|it| it.pending) && view.instances.is_none() {
             console.hint(&format!("  approve it:  antfarm node approve {}", hints::path(graph, node)));
         }
         Ok(Exit::Done)
     }
 }
 
-fn summary(NodeReport { details, stored, flow, resources }: &NodeReport) -> String {
-    let NodeDetails { node, requirements } = details;
+fn summary(node: &Node) -> String {
+    let Node { flow, resources, .. } = node;
     let state = match &node.instances {
         Some(counts) => format!("{}; {} of {} instances succeeded", node.state, counts.succeeded, counts.total),
         None => node.state.clone(),
@@ -91,18 +86,18 @@ fn summary(NodeReport { details, stored, flow, resources }: &NodeReport) -> Stri
     let mut optional = |name, value: Option<String>| rows.extend(value.map(|value| (name, value)));
     optional("reason", node.reason.clone());
     optional("pin", node.pin.clone());
-    optional("requires", words::labels(&requirements.requires));
+    optional("requires", words::labels(&node.requires));
     optional("not before", node.not_before.clone());
     optional("deadline", node.deadline.clone());
     let needs = node.needs.as_ref().filter(|needs| !needs.is_empty());
     optional("needs", needs.map(|needs| words::listed(needs, node.needs_count.unwrap_or(0))));
     optional("args", node.args.as_ref().map(|args| shortened(&args.to_string(), MAX_JSON_CHARS)));
     optional("result", node.result.as_ref().map(|result| shortened(&result.to_string(), MAX_JSON_CHARS)));
-    optional("outputs", stored.outputs.map(words::files));
+    optional("outputs", node.outputs.map(words::files));
     table::fields(&rows)
 }
 
-fn flow_rows(flow: &NodeFlow) -> impl Iterator<Item = (&'static str, String)> {
+fn flow_rows(flow: &NodeFlowView) -> impl Iterator<Item = (&'static str, String)> {
     let (condition, approval, sub_graph) = (flow.condition.as_ref(), flow.approval.as_ref(), flow.sub_graph.as_ref());
     let values = condition.iter().flat_map(|it| &it.values).map(|it| format!("{} is {}", it.path, it.value));
     let rows = [
@@ -129,7 +124,7 @@ fn answer(AnswerView { approved, by, token, why, at }: &AnswerView) -> String {
     format!("{verb} at {at}{token} by {}{colon}{why}", escape::line(by))
 }
 
-fn listing(page: &AttemptPage, usages: &[AttemptUsage]) -> String {
+fn listing(page: &AttemptList, usages: &[AttemptUsage]) -> String {
     if page.attempts.is_empty() {
         return String::new();
     }
@@ -165,7 +160,7 @@ fn listing(page: &AttemptPage, usages: &[AttemptUsage]) -> String {
     format!("\n{older}{}{notes}", table.render())
 }
 
-fn masking(attempt: &AttemptView) -> Option<String> {
+fn masking(attempt: &Attempt) -> Option<String> {
     let fence = attempt.fence;
     attempt.is_masked().then(|| format!("masking changed the result of the attempt with fencing token {fence}\n"))
 }
@@ -175,7 +170,7 @@ fn ending(state: &str, manner: Option<&String>) -> String {
 }
 
 /// Describes the operator's decision about an attempt, if there is one.
-fn decision(attempt: &AttemptView) -> Option<String> {
+fn decision(attempt: &Attempt) -> Option<String> {
     let decided = attempt.decided.as_ref()?;
     let (verdict, by, at, why) =
         (&decided.verdict, escape::line(&decided.by), &decided.at, escape::indented(&decided.why));
@@ -184,6 +179,7 @@ fn decision(attempt: &AttemptView) -> Option<String> {
 
 #[cfg(test)]
 mod tests {
+    use antfarm_client::view;
     use antfarm_client::views::DecidedView;
     use expect_test::expect;
 
@@ -191,23 +187,21 @@ mod tests {
 
     #[test]
     fn the_attempt_list_includes_operator_decisions() {
-        let lost = AttemptView {
+        let lost = view!(Attempt {
             fence: 17,
             epoch: 3,
             forager: "f".to_owned(),
             state: "lost".to_owned(),
-            manner: None,
             assigned_at: "t0".to_owned(),
             started_at: Some("t1".to_owned()),
             closed_at: Some("t2".to_owned()),
-            message: None,
             decided: Some(DecidedView {
                 verdict: "retry".to_owned(),
                 by: "ada".to_owned(),
                 why: "nothing was paid".to_owned(),
                 at: "t3".to_owned(),
             }),
-        };
+        });
         let older = OlderView { state: "failed".to_owned(), manner: Some("exit".to_owned()), count: 4 };
         expect![[r#"
 
@@ -216,6 +210,6 @@ mod tests {
                17      3  f        lost   t1       t2
             ada decided retry about the attempt with fencing token 17 at t3: nothing was paid
         "#]]
-        .assert_eq(&listing(&AttemptPage { attempts: vec![lost], older: vec![older] }, &[]));
+        .assert_eq(&listing(&view!(AttemptList { attempts: vec![lost], older: vec![older] }), &[]));
     }
 }

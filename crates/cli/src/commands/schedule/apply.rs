@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use antfarm_client::views::AppliedSchedule;
+use antfarm_client::views::ScheduleChange;
 use antfarm_client::{Client, ClientError};
 use antfarm_model::{GraphDefinition, Schedule};
 use clap::Args;
@@ -80,14 +80,12 @@ impl Apply {
 }
 
 impl Checked {
-    async fn send(&self, client: &Client) -> anyhow::Result<AppliedSchedule> {
+    async fn send(&self, client: &Client) -> anyhow::Result<ScheduleChange> {
         let (id, body, kind) = (self.schedule.id.as_str(), schedule_file::body(&self.schedule), "application/json");
+        let put = || client.put_schedule(id, body.clone(), kind, self.bundle.as_ref().map(|bundle| bundle.digest));
         let sent = match &self.bundle {
-            None => client.apply_schedule(id, body, kind).await,
-            Some(Packed { digest, archive, .. }) => {
-                let apply = || client.apply_schedule_with_bundle(id, body.clone(), kind, *digest);
-                client.with_bundle(*digest, archive.clone(), apply).await
-            }
+            None => put().await,
+            Some(Packed { digest, archive, .. }) => client.with_bundle(*digest, archive.clone(), put).await,
         };
         match sent {
             Ok(applied) => Ok(applied),
@@ -96,7 +94,7 @@ impl Checked {
     }
 }
 
-fn summary(AppliedSchedule { schedule, created, changed, .. }: &AppliedSchedule) -> String {
+fn summary(ScheduleChange { schedule, created, changed, .. }: &ScheduleChange) -> String {
     let change = match (created, changed) {
         (true, _) => "created",
         (false, true) => "updated",

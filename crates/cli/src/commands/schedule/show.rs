@@ -1,6 +1,6 @@
 //! `antfarm schedule list` and `show`: schedules with their next times and recent runs.
 
-use antfarm_client::views::{RunView, ScheduleDetails, ScheduleReport, ScheduleView};
+use antfarm_client::views::{RunView, Schedule};
 use antfarm_client::{Client, Page};
 use clap::Args;
 use serde_json::json;
@@ -59,21 +59,21 @@ impl List {
 }
 
 /// Reads every page of the schedules in `state`, or of all schedules.
-pub(super) async fn all(client: &Client, state: Option<String>) -> anyhow::Result<Vec<ScheduleView>> {
-    let fetch = async |page: &Page| client.schedules(page).await.map(|list| (list.schedules, list.next));
+pub(super) async fn all(client: &Client, state: Option<String>) -> anyhow::Result<Vec<Schedule>> {
+    let fetch = async |page: &Page| client.list_schedules(page).await.map(|list| (list.schedules, list.next));
     Ok(pages::all(Page { state, ..Page::default() }, fetch).await?)
 }
 
 impl Show {
     pub(super) async fn run(&self, client: &Client, console: &Console) -> anyhow::Result<()> {
-        let report = client.schedule_report(&self.id).await?;
-        let runs = &report.details.history;
-        console.result(&report, || summary(&report) + &history(&runs[..runs.len().min(self.limit)]))
+        let schedule = client.show_schedule(&self.id).await?;
+        let runs = schedule.history.as_deref().unwrap_or_default();
+        console.result(&schedule, || summary(&schedule) + &history(&runs[..runs.len().min(self.limit)]))
     }
 }
 
 /// Describes the schedule's next run for a message, such as `next run at TIME`.
-pub(super) fn next_run(schedule: &ScheduleView) -> String {
+pub(super) fn next_run(schedule: &Schedule) -> String {
     match schedule.next.first() {
         _ if schedule.paused => "it is paused".to_owned(),
         Some(time) => format!("next run at {time}"),
@@ -81,8 +81,8 @@ pub(super) fn next_run(schedule: &ScheduleView) -> String {
     }
 }
 
-fn summary(ScheduleReport { details, blocked_by, bundle }: &ScheduleReport) -> String {
-    let ScheduleDetails { schedule, params, .. } = details;
+fn summary(schedule: &Schedule) -> String {
+    let Schedule { params, blocked_by, bundle, .. } = schedule;
     let mut fields = vec![
         ("schedule", schedule.id.clone()),
         ("state", state(schedule)),
@@ -91,7 +91,7 @@ fn summary(ScheduleReport { details, blocked_by, bundle }: &ScheduleReport) -> S
         ("overlap", schedule.overlap.clone()),
         ("catch_up", schedule.catch_up.clone()),
     ];
-    if !params.is_empty() {
+    if let Some(params) = params.as_ref().filter(|params| !params.is_empty()) {
         let params = params.iter().map(|(name, value)| format!("{name}={}", table::shortened(value, 60)));
         fields.push(("params", params.collect::<Vec<_>>().join("\n")));
     }
@@ -138,11 +138,11 @@ fn reason(run: &RunView) -> String {
     format!("{reason} ({at_least}{}, through {until})", words::count(run.count, "run"))
 }
 
-fn state(schedule: &ScheduleView) -> String {
+fn state(schedule: &Schedule) -> String {
     let paused = if schedule.paused_by_restore { "paused by restore" } else { "paused" };
     if schedule.paused { paused } else { "active" }.to_owned()
 }
 
-fn timing(schedule: &ScheduleView) -> String {
+fn timing(schedule: &Schedule) -> String {
     schedule.every.as_ref().map_or_else(|| or_dash(schedule.cron.as_ref()), |every| format!("every {every}"))
 }

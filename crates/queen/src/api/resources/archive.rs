@@ -4,9 +4,9 @@ pub(crate) mod lookup;
 
 use std::time::Duration;
 
-use antfarm_api::GraphState;
 use antfarm_api::requests::Page;
-use antfarm_api::views::{GraphPage, GraphView, TokenChangePage, TokenChangeView};
+use antfarm_api::views::{Graph, GraphList, TokenChangePage, TokenChangeView};
+use antfarm_api::{GraphState, view};
 use antfarm_model::Series;
 use antfarm_scheduler::{ArchiveCommand, State};
 use antfarm_store::{Archive, ArchiveError, Cursor};
@@ -26,14 +26,14 @@ pub(crate) const MAX_ARCHIVE_READS: usize = 16;
 /// The time limit for a list, a lookup or a small graph, including the wait for other reads.
 const READ_TIMEOUT: Duration = Duration::from_secs(8);
 
-pub(crate) async fn graphs(api: Api, uri: Uri) -> Result<Json<GraphPage>, Problem> {
+pub(crate) async fn graphs(api: Api, uri: Uri) -> Result<Json<GraphList>, Problem> {
     let (page, search) = search_query(&uri)?;
     let wanted = state_filter(&page, GraphState::ALL)?;
-    let matches = |graph: &GraphView| {
+    let matches = |graph: &Graph| {
         wanted.is_none_or(|wanted| wanted == graph.state()) && contains_ignoring_case(&graph.id, &search)
     };
     let (graphs, next) = api.list_archive(Series::Graphs, &page, matches).await?;
-    Ok(Json(GraphPage { graphs, next }))
+    Ok(Json(view!(GraphList { graphs, next })))
 }
 
 pub(crate) async fn changes(api: Api, uri: Uri) -> Result<Json<TokenChangePage>, Problem> {

@@ -11,9 +11,9 @@ pub(crate) mod status;
 pub(crate) mod stored_backups;
 pub(crate) mod upgrade;
 
-use antfarm_api::Role;
 use antfarm_api::requests::{ClusterQuery, NoQuery, Scope, TransferRequest};
-use antfarm_api::views::{ByClass, ClusterDetails, ClusterStatus, ClusterView, PositionView, Transferred};
+use antfarm_api::views::{ByClass, Cluster, PositionView, Transferred};
+use antfarm_api::{Role, view};
 use antfarm_model::MemberId;
 use antfarm_replication::TransferError;
 use axum::Json;
@@ -41,7 +41,7 @@ pub(crate) async fn show(api: Api, Params(query): Params<ClusterQuery>) -> Respo
     let voters = || members.iter().filter(|member| member.voter);
     let by_polls = voters().filter(|voter| voter.reachable).count().saturating_sub(voters().count() / 2 + 1);
     redundancy.failure_tolerance = redundancy.failure_tolerance.map(|by_pings| by_pings.min(by_polls as u64));
-    let view = ClusterView {
+    let view = view!(Cluster {
         cluster_id: api.shared.config.cluster_id.to_string(),
         leader,
         term: status.term,
@@ -51,13 +51,15 @@ pub(crate) async fn show(api: Api, Params(query): Params<ClusterQuery>) -> Respo
         state_digest,
         ready,
         open_attempts,
-    };
-    let feature_level = api.shared.replica.read(|state| state.feature_level().0);
-    let (alarms, settings) = (api.shared.alarms.all(), api.shared.settings.effective());
-    let cluster_uid = api.shared.replica.cluster_uid().borrow().map(|uid| uid.to_string());
-    let restore_base = api.shared.replica.restore_base();
-    let status = ClusterStatus { cluster: view, cluster_uid, restore_base, feature_level, versions, alarms, settings };
-    Json(ClusterDetails { status, redundancy: Some(redundancy) }).into_response()
+        cluster_uid: api.shared.replica.cluster_uid().borrow().map(|uid| uid.to_string()),
+        restore_base: api.shared.replica.restore_base(),
+        feature_level: api.shared.replica.read(|state| state.feature_level().0),
+        versions,
+        alarms: api.shared.alarms.all(),
+        settings: api.shared.settings.effective(),
+        redundancy: Some(redundancy),
+    });
+    Json(view).into_response()
 }
 
 pub(crate) async fn position(api: Api, _: NoQuery) -> Json<PositionView> {

@@ -2,12 +2,12 @@
 
 pub(crate) mod session;
 
-use antfarm_api::ForagerState;
 use antfarm_api::requests::{NoQuery, Page};
 use antfarm_api::views::{
-    BackoffView, ByClass, CommandQuarantine, ForagerDetails, ForagerResources, ForagerStatus, ForagerStatusPage,
-    ForagerView, ForagerWorkers, HeldView, QuarantineView, RevokedForager, RevokedForagerList, ToolQuarantineView,
+    self, BackoffView, ByClass, CommandQuarantine, ForagerList, ForagerResources, ForagerWorkers, HeldView,
+    QuarantineView, RevokedForager, RevokedForagerList, ToolQuarantineView,
 };
+use antfarm_api::{ForagerState, view};
 use antfarm_model::{Elapsed, ForagerNo, Name};
 use antfarm_protocol::WorkerReport;
 use antfarm_scheduler::{AccessCommand, Command, Forager, Liveness, Now, Penalties, Stamp, State};
@@ -25,7 +25,7 @@ use crate::sessions::Announcements;
 const MAX_ATTEMPTS: usize = 1_000;
 
 /// Lists foragers in registration order. The `after` cursor is a forager name.
-pub(crate) async fn list(api: Api, Params(page): Params<Page>) -> Result<Json<ForagerStatusPage>, Problem> {
+pub(crate) async fn list(api: Api, Params(page): Params<Page>) -> Result<Json<ForagerList>, Problem> {
     let limit = page_limit(&page)?;
     let liveness = api.shared.published_liveness();
     let announcements = api.shared.sessions.presence.announcements(|_| true);
@@ -41,22 +41,22 @@ pub(crate) async fn list(api: Api, Params(page): Params<Page>) -> Result<Json<Fo
         let shown: Vec<&Forager> = foragers.by_ref().take(limit).collect();
         let next = foragers.next().and(shown.last()).map(|last| last.name.to_string());
         Ok::<_, Problem>((
-            shown.into_iter().map(|forager| status(state, forager, liveness.as_ref(), &announcements)).collect(),
+            shown.into_iter().map(|forager| view(state, forager, liveness.as_ref(), &announcements)).collect(),
             next,
         ))
     })?;
-    Ok(Json(ForagerStatusPage { foragers, next }))
+    Ok(Json(view!(ForagerList { foragers, next })))
 }
 
-pub(crate) async fn show(api: Api, Path(name): Path<String>, _: NoQuery) -> Result<Json<ForagerStatus>, Problem> {
+pub(crate) async fn show(api: Api, Path(name): Path<String>, _: NoQuery) -> Result<Json<views::Forager>, Problem> {
     api.forager_view(&name).map(Json)
 }
 
-pub(crate) async fn drain(api: Api, Path(name): Path<String>, _: NoQuery) -> Result<Json<ForagerStatus>, Problem> {
+pub(crate) async fn drain(api: Api, Path(name): Path<String>, _: NoQuery) -> Result<Json<views::Forager>, Problem> {
     change(&api, &name, |forager| Command::Drain { forager }).await
 }
 
-pub(crate) async fn undrain(api: Api, Path(name): Path<String>, _: NoQuery) -> Result<Json<ForagerStatus>, Problem> {
+pub(crate) async fn undrain(api: Api, Path(name): Path<String>, _: NoQuery) -> Result<Json<views::Forager>, Problem> {
     change(&api, &name, |forager| Command::Undrain { forager }).await
 }
 
@@ -78,14 +78,14 @@ pub(crate) async fn list_revoked(api: Api, _: NoQuery) -> Json<RevokedForagerLis
     Json(RevokedForagerList { revoked })
 }
 
-async fn change(api: &Api, name: &str, command: fn(ForagerNo) -> Command) -> Result<Json<ForagerStatus>, Problem> {
+async fn change(api: &Api, name: &str, command: fn(ForagerNo) -> Command) -> Result<Json<views::Forager>, Problem> {
     let forager = api.shared.replica.read(|state| find(state, name).map(|forager| forager.no))?;
     api.propose(command(forager)).await?;
     api.forager_view(name).map(Json)
 }
 
 impl Api {
-    fn forager_view(&self, name: &str) -> Result<ForagerStatus, Problem> {
+    fn forager_view(&self, name: &str) -> Result<views::Forager, Problem> {
         let liveness = self.shared.published_liveness();
         let announcements = self.shared.sessions.presence.announcements(|connected| connected.as_str() == name);
         self.shared.replica.read(|state| {
@@ -102,9 +102,9 @@ impl Api {
                     cancelled: attempt.cancel.is_some(),
                 }
             });
-            let mut status = status(state, forager, liveness.as_ref(), &announcements);
-            status.details.forager.attempts = Some(attempts.collect());
-            Ok(status)
+            let mut view = view(state, forager, liveness.as_ref(), &announcements);
+            view.attempts = Some(attempts.collect());
+            Ok(view)
         })
     }
 }
@@ -120,32 +120,6 @@ fn find<'a>(state: &'a State, name: &str) -> Result<&'a Forager, Problem> {
     })
 }
 
-fn status(
-    state: &State,
-    forager: &Forager,
-    liveness: Option<&(Liveness, Now)>,
-    announcements: &Announcements,
-) -> ForagerStatus {
-    let details =
-        ForagerDetails { forager: view(state, forager, liveness), labels: label_map(state.forager_labels(forager.no)) };
-    let announced = announcements.get(&(forager.name.clone(), forager.process)).cloned().unwrap_or_default();
-    let mut status = ForagerStatus::new(details, announced.version);
-    status.disk_full = liveness.is_some() && announced.disk.full;
-    status.workers = liveness.and(announced.workers).map(|report| {
-        let WorkerReport { starting, busy, idle, started, crashed, .. } = *report;
-        ForagerWorkers { starting, busy, idle, started, crashed }
-    });
-    status.resources = state.forager_capacity(forager.no).map(|capacity| ForagerResources {
-        capacity: (&capacity.resources).into(),
-        allocated: (&state.allocated(forager.no)).into(),
-        enforcement: capacity.enforcement.as_str().to_owned(),
-        reserved_for: state.reserved_for(forager.no),
-    });
-    let now = liveness.map_or_else(|| state.elapsed(), |(_, now)| now.elapsed);
-    status.command_quarantines = command_quarantines(state, &forager.standing, now);
-    status
-}
-
 pub(crate) fn shown_state(state: &State, forager: &Forager) -> ForagerState {
     if state.is_forager_revoked(forager.name.as_str()) {
         ForagerState::Revoked
@@ -158,12 +132,18 @@ fn revoked_view((name, Stamp { at, by }): (&Name, &Stamp)) -> RevokedForager {
     RevokedForager { name: name.to_string(), revoked_at: at.to_string(), revoked_by: by.as_ref().map(Name::to_string) }
 }
 
-fn view(state: &State, forager: &Forager, liveness: Option<&(Liveness, Now)>) -> ForagerView {
+fn view(
+    state: &State,
+    forager: &Forager,
+    liveness: Option<&(Liveness, Now)>,
+    announcements: &Announcements,
+) -> views::Forager {
+    let announced = announcements.get(&(forager.name.clone(), forager.process)).cloned().unwrap_or_default();
     let elapsed = liveness.map_or_else(|| state.elapsed(), |(_, now)| now.elapsed);
     let penalties = &forager.standing;
     let contact = liveness.and_then(|(liveness, now)| Some((liveness.contacts.get(&forager.no)?, now)));
     let tools = forager.tools.iter().filter_map(|tool| state.tool_name(*tool)).map(ToString::to_string);
-    ForagerView {
+    view!(views::Forager {
         name: forager.name.to_string(),
         state: shown_state(state, forager).into(),
         incarnation: forager.incarnation.0,
@@ -186,8 +166,21 @@ fn view(state: &State, forager: &Forager, liveness: Option<&(Liveness, Now)>) ->
         tool_quarantines: tool_quarantines(state, penalties, elapsed),
         backoffs: backoffs(state, penalties, elapsed),
         heard_ms_ago: contact.map(|(contact, now)| now.elapsed.since(contact.heard_at).0),
-        attempts: None,
-    }
+        labels: label_map(state.forager_labels(forager.no)),
+        version: announced.version,
+        resources: state.forager_capacity(forager.no).map(|capacity| ForagerResources {
+            capacity: (&capacity.resources).into(),
+            allocated: (&state.allocated(forager.no)).into(),
+            enforcement: capacity.enforcement.as_str().to_owned(),
+            reserved_for: state.reserved_for(forager.no),
+        }),
+        workers: liveness.and(announced.workers).map(|report| {
+            let WorkerReport { starting, busy, idle, started, crashed, .. } = *report;
+            ForagerWorkers { starting, busy, idle, started, crashed }
+        }),
+        command_quarantines: command_quarantines(state, penalties, elapsed),
+        disk_full: liveness.is_some() && announced.disk.full,
+    })
 }
 
 fn tool_quarantines(state: &State, penalties: &Penalties, now: Elapsed) -> Vec<ToolQuarantineView> {

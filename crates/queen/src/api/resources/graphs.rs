@@ -17,9 +17,9 @@ pub(crate) mod upload;
 
 use std::time::Duration;
 
-use antfarm_api::GraphState;
 use antfarm_api::requests::{GraphFilter, GraphQuery, NoQuery, Order, Page};
-use antfarm_api::views::{FlowCounts, GraphDetails, GraphReport, GraphView, ListedGraph, ListedGraphPage};
+use antfarm_api::views::{Graph, GraphFlowView, GraphList};
+use antfarm_api::{GraphState, view};
 use antfarm_model::{GraphNo, Span};
 use antfarm_scheduler::{Command, Drill, GraphRecord, Instance};
 use axum::Json;
@@ -41,7 +41,7 @@ pub(crate) const MAX_WAIT: Span = Span::from_secs(60);
 const MAX_SEARCHED: usize = 10_000;
 
 /// Lists graphs by submission time. The `after` cursor is a graph's sequence number.
-pub(crate) async fn list(api: Api, uri: Uri) -> Result<Json<ListedGraphPage>, Problem> {
+pub(crate) async fn list(api: Api, uri: Uri) -> Result<Json<GraphList>, Problem> {
     let (page, filter): (Page, GraphFilter) = split_query(&uri, &GraphFilter::KEYS)?;
     let limit = page_limit(&page)?;
     let wanted = state_filter(&page, GraphState::ALL)?;
@@ -68,12 +68,15 @@ pub(crate) async fn list(api: Api, uri: Uri) -> Result<Json<ListedGraphPage>, Pr
         (graphs, None)
     });
     let needs_counting = rows.iter().any(|(_, snapshot)| snapshot.is_some());
-    let rows = rows.into_iter().map(|(graph, snapshot)| ListedGraph {
-        graph,
-        flow: snapshot.map_or_else(FlowCounts::default, |it| it.graph_flow().into()),
+    let rows = rows.into_iter().map(|(mut graph, snapshot)| {
+        if let Some(GraphFlowView { tolerated, failed_parents, approvals, .. }) = snapshot.map(|it| it.graph_flow()) {
+            (graph.flow.tolerated, graph.flow.failed_parents, graph.flow.approvals) =
+                (tolerated, failed_parents, approvals);
+        }
+        graph
     });
     let graphs = if needs_counting { api.shared.env.blocking(move || rows.collect()).await } else { rows.collect() };
-    Ok(Json(ListedGraphPage { graphs, next: next.map(|last| last.0.to_string()) }))
+    Ok(Json(view!(GraphList { graphs, next: next.map(|last| last.0.to_string()) })))
 }
 
 pub(super) fn contains_ignoring_case(id: &str, part: &str) -> bool {
@@ -85,7 +88,7 @@ pub(crate) async fn show(
     api: Api,
     Path(id): Path<String>,
     Params(query): Params<GraphQuery>,
-) -> Result<Indexed<GraphReport>, Problem> {
+) -> Result<Indexed<Graph>, Problem> {
     let mut snapshot = api.find_graph(&id).await?;
     if let Some(wait) = query.wait.filter(|_| snapshot.graph.finished_at.is_none()) {
         let number = snapshot.graph.no;
@@ -93,28 +96,25 @@ pub(crate) async fn show(
         api.wait_for_end(number, wait_time(&wait)?).await;
         snapshot = api.find_graph(&id).await?;
     }
-    let (at, run, max_parallel) = (snapshot.at, snapshot.graph.run(), snapshot.graph.shape().max_parallel());
-    let bundle = snapshot.graph.shape().bundle();
-    let (number, archived) = (snapshot.graph.no, snapshot.archived.as_deref());
+    let (at, number, archived) = (snapshot.at, snapshot.graph.no, snapshot.archived.as_deref());
     let submitted_by = api.read_source(archived, |state| state.submitter(number).map(ToString::to_string));
-    let is_archived = archived.is_some();
-    let (graph, masked_results, flow) = api
-        .build_view(snapshot, |it| {
-            let (graph, mut flow) = (it.graph_view(), it.graph_flow());
-            flow.without_attempt = it.failed_with(&graph.troubles, |one| one.attempts == 0);
-            flow.out_of_memory = it.failed_with(&graph.troubles, Instance::failed_at_memory_limit);
-            (graph, it.masked_results(), flow)
-        })
-        .await;
-    let mut view = GraphReport::from(GraphDetails { graph, submitted_by, run, max_parallel });
-    view.masked_results = masked_results;
-    view.flow = flow;
-    view.archived = is_archived;
-    view.bundle = bundle.map(|digest| digest.to_string());
-    Ok(Indexed { at, view })
+    let build = move |it: &GraphSnapshot| {
+        let (mut view, shape) = (it.graph_view(), it.graph.shape());
+        view.submitted_by = submitted_by;
+        view.run = Some(it.graph.run());
+        view.max_parallel = shape.max_parallel();
+        view.masked_results = it.masked_results();
+        view.bundle = shape.bundle().map(|digest| digest.to_string());
+        view.archived = it.archived.is_some();
+        view.flow = it.graph_flow();
+        view.flow.without_attempt = it.failed_with(&view.troubles, |one| one.attempts == 0);
+        view.flow.out_of_memory = it.failed_with(&view.troubles, Instance::failed_at_memory_limit);
+        view
+    };
+    Ok(Indexed { at, view: api.build_view(snapshot, build).await })
 }
 
-pub(crate) async fn pause(api: Api, Path(id): Path<String>, _: NoQuery) -> Result<Indexed<GraphView>, Problem> {
+pub(crate) async fn pause(api: Api, Path(id): Path<String>, _: NoQuery) -> Result<Indexed<Graph>, Problem> {
     let graph = api.unless_archived(&id, Api::graph_number).await?;
     api.propose(Command::PauseGraph { graph }).await?;
     api.graph_view(&id).await
@@ -131,7 +131,7 @@ pub(crate) async fn delete(api: Api, Path(id): Path<String>, _: NoQuery) -> Resu
 }
 
 impl Api {
-    pub(crate) async fn graph_view(&self, id: &str) -> Result<Indexed<GraphView>, Problem> {
+    pub(crate) async fn graph_view(&self, id: &str) -> Result<Indexed<Graph>, Problem> {
         let snapshot = self.snapshot(id)?;
         let at = snapshot.at;
         Ok(Indexed { at, view: self.build_view(snapshot, GraphSnapshot::graph_view).await })

@@ -14,9 +14,9 @@ mod usage;
 pub(crate) mod wording;
 mod workers;
 
-use antfarm_api::InstanceState;
 use antfarm_api::requests::{NoQuery, Page, ParentQuery};
-use antfarm_api::views::{ListedNode, ListedNodePage};
+use antfarm_api::views::NodeList;
+use antfarm_api::{InstanceState, view};
 use antfarm_model::Name;
 use antfarm_scheduler::InstanceId;
 use axum::Json;
@@ -32,7 +32,7 @@ use crate::convert::ToApi;
 
 /// Lists nodes in submission order, with one item per array node. With `?state=`, lists individual instances.
 /// The nodes of sub-graphs come last, in the order in which those started.
-pub(crate) async fn list(api: Api, Path(id): Path<String>, uri: Uri) -> Result<Json<ListedNodePage>, Problem> {
+pub(crate) async fn list(api: Api, Path(id): Path<String>, uri: Uri) -> Result<Json<NodeList>, Problem> {
     let (page, ParentQuery { parent, .. }): (Page, _) = split_query(&uri, &["parent"])?;
     let limit = page_limit(&page)?;
     let wanted = state_filter(&page, InstanceState::ALL)?;
@@ -42,8 +42,12 @@ pub(crate) async fn list(api: Api, Path(id): Path<String>, uri: Uri) -> Result<J
         let mut node_refs = select(snapshot, parent.as_deref(), wanted, after)?;
         let shown: Vec<NodeRef> = node_refs.by_ref().take(limit).collect();
         let next = node_refs.next().and(shown.last()).map(|last| snapshot.name(*last));
-        let view = |node_ref| ListedNode { node: snapshot.node_view(node_ref), flow: snapshot.node_flow(node_ref) };
-        Ok(Json(ListedNodePage { nodes: shown.into_iter().map(view).collect(), next }))
+        let view = |node_ref| {
+            let mut view = snapshot.node_view(node_ref);
+            view.flow = snapshot.node_flow(node_ref);
+            view
+        };
+        Ok(Json(view!(NodeList { nodes: shown.into_iter().map(view).collect(), next })))
     };
     api.build_view(snapshot, build).await
 }
@@ -81,12 +85,12 @@ pub(crate) async fn show(api: Api, Path((id, node)): Path<(String, String)>, _: 
     let node_ref = snapshot.node_ref(&node)?;
     let instance = InstanceId { graph: snapshot.graph.no, node: node_ref.node, index: node_ref.index.unwrap_or(0) };
     if api.read_source(snapshot.archived.as_deref(), |state| state.has_large_arguments(instance)) {
-        return api.run_with_parse_permit(move || Json(snapshot.node_report(node_ref)).into_response()).await;
+        return api.run_with_parse_permit(move || Json(snapshot.full_node_view(node_ref)).into_response()).await;
     }
     if snapshot.graph.shape().options(node_ref.node).condition.is_some() {
-        return Ok(api.build_large_view(move || Json(snapshot.node_report(node_ref)).into_response()).await);
+        return Ok(api.build_large_view(move || Json(snapshot.full_node_view(node_ref)).into_response()).await);
     }
-    Ok(Json(api.build_view(snapshot, move |snapshot| snapshot.node_report(node_ref)).await).into_response())
+    Ok(Json(api.build_view(snapshot, move |snapshot| snapshot.full_node_view(node_ref)).await).into_response())
 }
 
 /// Parses a path segment as a `Name`.

@@ -5,9 +5,9 @@ mod view;
 
 use std::sync::Arc;
 
-use antfarm_api::ScheduleFilter;
 use antfarm_api::requests::{BundleQuery, NoQuery, Page};
-use antfarm_api::views::{AppliedSchedule, SchedulePage, ScheduleReport, ScheduleView, WarningView};
+use antfarm_api::views::{self, ScheduleChange, ScheduleList, WarningView};
+use antfarm_api::{ScheduleFilter, view};
 use antfarm_model::document::{self, Format, ReadOptions, ScheduleFile};
 use antfarm_model::{Fault, FeatureLevel, Limits, Name, Schedule, ScheduledTime, Timing, WallTime};
 use antfarm_scheduler::{Command, Refusal, Reply, RunKind, ScheduleCommand, ScheduleRecord};
@@ -30,7 +30,7 @@ use crate::capacity::watermarks::Demand;
 use crate::leader::schedules::build_graph;
 
 /// Lists schedules by id. The `after` cursor is a schedule id.
-pub(crate) async fn list(api: Api, Params(page): Params<Page>) -> Result<Json<SchedulePage>, Problem> {
+pub(crate) async fn list(api: Api, Params(page): Params<Page>) -> Result<Json<ScheduleList>, Problem> {
     let limit = page_limit(&page)?;
     let paused = state_filter(&page, ScheduleFilter::ALL)?.map(|filter| filter == ScheduleFilter::Paused);
     let (shown, has_more) = api.shared.replica.read(|state| {
@@ -44,11 +44,11 @@ pub(crate) async fn list(api: Api, Params(page): Params<Page>) -> Result<Json<Sc
     let views = move || shown.iter().map(|schedule| schedule.view(now)).collect::<Vec<_>>();
     let schedules = api.shared.env.blocking(views).await;
     let next = schedules.last().filter(|_| has_more).map(|last| last.id.clone());
-    Ok(Json(SchedulePage { schedules, next }))
+    Ok(Json(view!(ScheduleList { schedules, next })))
 }
 
-pub(crate) async fn show(api: Api, Path(id): Path<String>, _: NoQuery) -> Result<Json<ScheduleReport>, Problem> {
-    Ok(Json(api.schedule(&schedule_id(&id)?)?.report(api.wall_time())))
+pub(crate) async fn show(api: Api, Path(id): Path<String>, _: NoQuery) -> Result<Json<views::Schedule>, Problem> {
+    Ok(Json(api.schedule(&schedule_id(&id)?)?.full_view(api.wall_time())))
 }
 
 /// Creates a schedule (201) or replaces an existing one (200).
@@ -58,7 +58,7 @@ pub(crate) async fn put(
     Params(query): Params<BundleQuery>,
     headers: HeaderMap,
     body: Bytes,
-) -> Result<(StatusCode, Json<AppliedSchedule>), Problem> {
+) -> Result<(StatusCode, Json<ScheduleChange>), Problem> {
     let id = Name::new(&id).map_err(|why| Problem::bad_request(format!("invalid id: {why}")))?;
     let content_type = headers.get(header::CONTENT_TYPE).and_then(|value| value.to_str().ok());
     let mut options = ReadOptions::new(content_type.map_or(Format::Detect, Format::of_media_type));
@@ -101,15 +101,16 @@ pub(crate) async fn put(
     };
     let warnings = about_timing.into_iter().chain(warnings.into_iter().map(ScheduleFile::in_graph));
     let warnings = warnings.map(|Fault { path, message, .. }| WarningView { path, message }).collect();
-    let applied = AppliedSchedule { schedule: api.schedule(&id)?.view(api.wall_time()), created, changed, warnings };
+    let applied =
+        view!(ScheduleChange { schedule: api.schedule(&id)?.view(api.wall_time()), created, changed, warnings });
     Ok((if created { StatusCode::CREATED } else { StatusCode::OK }, Json(applied)))
 }
 
-pub(crate) async fn pause(api: Api, Path(id): Path<String>, _: NoQuery) -> Result<Json<ScheduleView>, Problem> {
+pub(crate) async fn pause(api: Api, Path(id): Path<String>, _: NoQuery) -> Result<Json<views::Schedule>, Problem> {
     api.change_schedule(&id, ScheduleCommand::Pause).await
 }
 
-pub(crate) async fn resume(api: Api, Path(id): Path<String>, _: NoQuery) -> Result<Json<ScheduleView>, Problem> {
+pub(crate) async fn resume(api: Api, Path(id): Path<String>, _: NoQuery) -> Result<Json<views::Schedule>, Problem> {
     api.change_schedule(&id, ScheduleCommand::Resume).await
 }
 
@@ -123,7 +124,7 @@ impl Api {
         &self,
         id: &str,
         change: fn(Name) -> ScheduleCommand,
-    ) -> Result<Json<ScheduleView>, Problem> {
+    ) -> Result<Json<views::Schedule>, Problem> {
         let id = schedule_id(id)?;
         self.propose(Command::Schedule(change(id.clone()))).await?;
         Ok(Json(self.schedule(&id)?.view(self.wall_time())))

@@ -2,7 +2,7 @@
 
 use std::sync::mpsc;
 
-use antfarm_api::views::GraphView;
+use antfarm_api::views::Graph;
 use antfarm_scheduler::Snapshot;
 use antfarm_store::ArchivedGraph;
 use futures_util::FutureExt as _;
@@ -15,7 +15,7 @@ pub(super) enum Piece {
     Bytes(Vec<u8>),
     /// The last `bytes` were this graph.
     End {
-        view: Box<GraphView>,
+        view: Box<Graph>,
         bytes: u64,
     },
 }
@@ -27,7 +27,7 @@ pub(super) struct Encoder {
 }
 
 impl Encoder {
-    pub(super) fn new(graphs: impl Iterator<Item = (GraphView, ArchivedGraph, Snapshot)> + Send + 'static) -> Self {
+    pub(super) fn new(graphs: impl Iterator<Item = (Graph, ArchivedGraph, Snapshot)> + Send + 'static) -> Self {
         let (sender, pieces) = mpsc::channel();
         let emit = move |piece| sender.send(piece).expect("the encoder owns the receiver");
         let work = Box::pin(async move {

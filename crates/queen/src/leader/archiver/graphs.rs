@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use antfarm_api::views::GraphView;
+use antfarm_api::views::Graph;
 use antfarm_model::{BatchId, GraphNo, Series, Span, WallTime};
 use antfarm_scheduler::{ArchiveCommand, Snapshot, State};
 use antfarm_store::{Archive, ArchivedGraph, ArchivedLog, Batch, Entry, Page};
@@ -37,7 +37,7 @@ const GRAPHS_PER_REQUEST: usize = 32;
 
 /// A graph whose retention has ended.
 struct Due {
-    view: GraphView,
+    view: Graph,
     run: u32,
     excerpt: Snapshot,
 }
@@ -161,7 +161,7 @@ impl Task {
 
 /// Omits the graphs of a backup that the previous cluster went on to archive. Only its copies have the logs.
 async fn without_archived(archive: &Archive, newest: &Page, due: Vec<Due>) -> Result<Vec<Due>, Stall> {
-    let end = |view: &GraphView| view.finished_at.as_ref()?.parse::<WallTime>().ok();
+    let end = |view: &Graph| view.finished_at.as_ref()?.parse::<WallTime>().ok();
     let latest = newest.entries.iter().filter_map(|entry| end(&entry.summary()?)).max();
     let mut rest = Vec::new();
     for one in due {

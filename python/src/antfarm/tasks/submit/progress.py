@@ -29,14 +29,14 @@ class Progress:
         self.unchanged_checks = 0
         self.noticed: set[str] = set()
 
-    def update(self, report: views.GraphReport) -> None:
+    def update(self, report: views.Graph) -> None:
         if monotonic() - self.checked >= CHECK_SECONDS:
             self.checked = monotonic()
             with suppress(ApiError):  # A notice must not end the wait.
                 self.explain(report)
         self.draw(report)
 
-    def draw(self, report: views.GraphReport) -> None:
+    def draw(self, report: views.Graph) -> None:
         if not self.is_shown:
             return
         counts = report["nodes"]
@@ -50,7 +50,7 @@ class Progress:
         print(f"\r{line.ljust(self.width)}", end="", file=sys.stderr, flush=True)
         self.width = len(line)
 
-    def explain(self, report: views.GraphReport) -> None:
+    def explain(self, report: views.Graph) -> None:
         graph, counts = report["id"], report["nodes"]
         for pending in report.get("flow", {}).get("pending_approvals", []):
             node = f"{graph}/{pending['id']}"
@@ -69,8 +69,11 @@ class Progress:
             return
         if first := next(self.client.nodes(graph, state="ready" if counts["ready"] else "waiting"), None):
             why = self.client.explain(graph, first["id"])
-            if why["reason"].startswith(STALLED):
-                self.notice(why["reason"], f"{graph}/{first['id']} waits: {why['explanation']}. {advice(why)}")
+            obstacle = next((forager["obstacle"] for forager in why.get("foragers", [])), None)
+            if why["reason"].startswith(STALLED) and (why["reason"], obstacle) != ("pin_not_met", "full"):
+                self.notice(
+                    f"{why['reason']} {obstacle}", f"{graph}/{first['id']} waits: {why['explanation']}. {advice(why)}"
+                )
 
     def notice(self, subject: str, text: str) -> None:
         if subject not in self.noticed:

@@ -93,7 +93,7 @@ class Run:
                 print(f"antfarm: cannot cancel {self.id}: {cause}", file=sys.stderr)
             raise
 
-    def _final_report(self, timeout: float | None, is_shown: bool) -> views.GraphReport:
+    def _final_report(self, timeout: float | None, is_shown: bool) -> views.Graph:
         """Uses long polls, which unlike events cost nothing per task."""
         answered = monotonic()
         deadline = math.inf if timeout is None else answered + timeout
@@ -112,7 +112,7 @@ class Run:
                     if monotonic() - answered > OUTAGE_SECONDS:
                         raise
 
-    def _failure(self, report: views.GraphReport) -> RunFailed:
+    def _failure(self, report: views.Graph) -> RunFailed:
         troubles = report.get("troubles", [])
         if not troubles or report["state"] == "cancelled":
             return RunFailed(f"{self.id} ended as {report['state']}", self)

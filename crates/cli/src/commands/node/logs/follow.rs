@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use antfarm_client::api::{AttemptState, InstanceState, LogState};
-use antfarm_client::views::{AttemptPage, AttemptView, LogChunkView};
+use antfarm_client::views::{Attempt, AttemptList, LogChunkView};
 use antfarm_client::{Client, ClientError};
 use tokio::time::{Instant, sleep};
 
@@ -59,26 +59,26 @@ struct Follower<'a> {
 }
 
 impl Follower<'_> {
-    async fn poll(&self) -> anyhow::Result<(InstanceState, AttemptPage)> {
+    async fn poll(&self) -> anyhow::Result<(InstanceState, AttemptList)> {
         let NodePath { graph, node } = self.path;
         let mut explained = self.client.explain(graph, node).await;
         if explained.as_ref().is_err_and(ClientError::is_not_found)
             && let Some((name, _)) = node.split_once('[')
         {
             // A `for_each` node has no instances until its list is known.
-            let whole = self.client.node(graph, name).await?;
+            let whole = self.client.show_node(graph, name).await?;
             if whole.instances.is_none() && whole.state() == InstanceState::Waiting {
-                return Ok((InstanceState::Waiting, AttemptPage { attempts: Vec::new(), older: Vec::new() }));
+                return Ok((InstanceState::Waiting, AttemptList::default()));
             }
             explained = self.client.explain(graph, node).await;
         }
         let state = explained?.state();
-        Ok((state, self.client.attempts(graph, node).await?))
+        Ok((state, self.client.list_attempts(graph, node).await?))
     }
 
     /// Prints one attempt's log to its end. Returns false if part of the log is missing, because neither the forager
     /// nor the store provides it, or the attempt is no longer recorded.
-    async fn print_attempt(&mut self, attempt: &AttemptView) -> anyhow::Result<bool> {
+    async fn print_attempt(&mut self, attempt: &Attempt) -> anyhow::Result<bool> {
         let NodePath { graph, node } = self.path;
         let (mut offset, mut reached_at) = (0, Instant::now());
         let (mut is_closed, mut is_superseded) = (attempt.state() != AttemptState::Open, false);
@@ -107,7 +107,7 @@ impl Follower<'_> {
                 break chunk.detail;
             }
             sleep(POLL_INTERVAL).await;
-            let attempts = self.client.attempts(graph, node).await?.attempts;
+            let attempts = self.client.list_attempts(graph, node).await?.attempts;
             is_closed = !attempts.iter().any(|one| one.fence == attempt.fence && one.state() == AttemptState::Open);
             is_superseded = attempts.iter().any(|one| one.fence > attempt.fence);
         };
@@ -126,7 +126,7 @@ impl Follower<'_> {
         let NodePath { graph, node } = self.path;
         match self.client.log_chunk(graph, node, fence, offset).await {
             Err(error) if error.is_not_found() => {
-                if self.client.attempts(graph, node).await?.attempts.iter().any(|attempt| attempt.fence == fence) {
+                if self.client.list_attempts(graph, node).await?.attempts.iter().any(|attempt| attempt.fence == fence) {
                     return Err(Stop::refused("--follow needs queens newer than 0.1.0".to_owned()));
                 }
                 Ok(None)

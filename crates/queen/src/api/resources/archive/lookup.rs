@@ -3,7 +3,7 @@
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use antfarm_api::views::GraphView;
+use antfarm_api::views::Graph;
 use antfarm_model::{ForagerNo, LogIndex, Name, Series};
 use antfarm_scheduler::{AttemptId, LoadError, Loader, State};
 use antfarm_store::{Archive, ArchiveError, ArchivedGraph, ArchivedLog, Entry, Extent, StoredLog};
@@ -129,7 +129,7 @@ impl Api {
             let kind = if problem.kind == Kind::FilesGone { Kind::NotFound } else { problem.kind };
             Problem::new(kind, format!("there is no current graph {reference:?}; {}", problem.detail))
         })?;
-        let instances = entry.as_ref().and_then(Entry::summary).map_or(0, |view: GraphView| view.nodes.total);
+        let instances = entry.as_ref().and_then(Entry::summary).map_or(0, |view: Graph| view.nodes.total);
         let extent = entry.and_then(|entry| entry.extent).ok_or_else(|| no_such_graph(reference))?;
         Ok(Located { archive, extent, memory_bytes: archived_graph_bytes(instances, extent.bytes), at })
     }

@@ -1,14 +1,14 @@
 //! The cluster overview and history routes. They use only local data, and send no requests to other members.
 
 use antfarm_api::requests::NoQuery;
-use antfarm_api::views::{ByClass, History, MemberOverview, Overview, OverviewDetails};
-use antfarm_api::{ForagerState, Role, TokenRole};
+use antfarm_api::views::{ByClass, ClusterOverview, History, MemberOverview};
+use antfarm_api::{ForagerState, Role, TokenRole, view};
 use axum::Json;
 
 use crate::api::Api;
 use crate::api::resources::foragers::shown_state;
 
-pub(crate) async fn show(api: Api, _: NoQuery) -> Json<OverviewDetails> {
+pub(crate) async fn show(api: Api, _: NoQuery) -> Json<ClusterOverview> {
     let (shared, status) = (&api.shared, api.shared.replica.status());
     let leader = api.shared.confirmed_leader(&status);
     let (epoch, ready, open_attempts) = shared.replica.read(|state| {
@@ -45,7 +45,7 @@ pub(crate) async fn show(api: Api, _: NoQuery) -> Json<OverviewDetails> {
             version,
         }
     });
-    let overview = Overview {
+    Json(view!(ClusterOverview {
         cluster_id: shared.config.cluster_id.to_string(),
         member: status.member.0,
         leader: leader.map(|leader| leader.0),
@@ -60,9 +60,9 @@ pub(crate) async fn show(api: Api, _: NoQuery) -> Json<OverviewDetails> {
         lease_ttl_ms: shared.settings.current().policy.lease_ttl.0,
         token: api.caller.as_ref().map(|caller| caller.name.to_string()),
         role: api.caller.as_ref().map_or(TokenRole::Operate, |caller| TokenRole::from_name(caller.role.as_str())),
-    };
-    let silence_limit_ms = shared.replica.silence_limit().as_millis().try_into().ok();
-    Json(OverviewDetails { overview, redundancy: Some(shared.redundancy()), silence_limit_ms })
+        redundancy: Some(shared.redundancy()),
+        silence_limit_ms: shared.replica.silence_limit().as_millis().try_into().ok(),
+    }))
 }
 
 pub(crate) async fn history(api: Api, _: NoQuery) -> Json<History> {

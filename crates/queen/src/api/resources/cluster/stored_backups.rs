@@ -1,7 +1,8 @@
 //! Routes that list and download automatic backups, for clients that lack the store's credentials.
 
 use antfarm_api::requests::NoQuery;
-use antfarm_api::views::StoredBackups;
+use antfarm_api::view;
+use antfarm_api::views::Backups;
 use antfarm_scheduler::State;
 use axum::Json;
 use axum::extract::Path;
@@ -14,20 +15,20 @@ use crate::backups::list_backups;
 /// The size of one read from the store.
 const RANGE_BYTES: usize = 2 << 20;
 
-pub(crate) async fn list(api: Api, _: NoQuery) -> Result<Json<StoredBackups>, Problem> {
+pub(crate) async fn list(api: Api, _: NoQuery) -> Result<Json<Backups>, Problem> {
     let shared = &api.shared;
     let backups = match shared.store.backups() {
         Some(store) => list_backups(store, shared.cluster_wall()).await?,
         None => Vec::new(),
     };
-    Ok(Json(StoredBackups {
+    Ok(Json(view!(Backups {
         url: shared.store.backups().map(|store| store.url().to_owned()),
         every_ms: shared.options.backup_every.map(|every| every.0),
         keep: shared.options.backups_kept(),
         cluster_uid: shared.replica.read(State::namespace).map(|namespace| namespace.to_string()),
         error: shared.store.with_reports(|reports| reports.backup_error.clone()),
         backups,
-    }))
+    })))
 }
 
 /// Streams one of this cluster's backups. Its tokens give no access to those of another cluster in the same store.

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use antfarm_api::requests::{FaultRequest, NoQuery};
-use antfarm_api::views::{DrillStatus, FaultView, OverviewDetails};
+use antfarm_api::views::{ClusterOverview, DrillStatus, FaultView};
 use antfarm_api::{FaultKind, Operation};
 use antfarm_model::{DrillId, MemberId};
 use antfarm_scheduler::Refusal;
@@ -127,7 +127,7 @@ impl Api {
         let tolerance = (status.members.values().filter(|member| member.voter).count() as u64 - 1) / 2;
         for (id, member) in &status.members {
             let overview = self.shared.fetch_json(&member.member.http, Operation::ShowOverview.path(), PEER_TIMEOUT);
-            let reported = overview.await.and_then(|overview: OverviewDetails| overview.redundancy);
+            let reported = overview.await.and_then(|overview: ClusterOverview| overview.redundancy);
             let Some(reported) = reported.filter(|reported| reported.self_repair) else {
                 let detail =
                     format!("queen {id} does not report self-repair: it needs `repair.enabled` and feature level 3");

@@ -1,7 +1,7 @@
 //! Cancels a graph, with or without its clean-up.
 
 use antfarm_api::requests::CancelQuery;
-use antfarm_api::views::{GraphView, WarningView};
+use antfarm_api::views::{Graph, WarningView};
 use antfarm_model::FeatureLevel;
 use antfarm_scheduler::{Command, GraphState, State};
 use axum::extract::Path;
@@ -16,7 +16,7 @@ pub(crate) async fn post(
     api: Api,
     Path(id): Path<String>,
     Params(CancelQuery { cleanup }): Params<CancelQuery>,
-) -> Result<Indexed<GraphView>, Problem> {
+) -> Result<Indexed<Graph>, Problem> {
     let graph = api.unless_archived(&id, Api::graph_number).await?;
     if cleanup == Some(true) {
         api.require_level(FeatureLevel::V3, "clean-up").await?;
@@ -25,9 +25,10 @@ pub(crate) async fn post(
     let choice = cleanup.filter(|_| api.shared.replica.read(State::feature_level) >= FeatureLevel::V3);
     api.propose(Command::Cancel { graph, cleanup: choice }).await?;
     let snapshot = api.snapshot(&id)?;
-    let view = move |snapshot: &GraphSnapshot| GraphView {
-        warnings: left_out(snapshot, cleanup).into_iter().collect(),
-        ..snapshot.graph_view()
+    let view = move |snapshot: &GraphSnapshot| {
+        let mut view = snapshot.graph_view();
+        view.warnings.extend(left_out(snapshot, cleanup));
+        view
     };
     Ok(Indexed { at: snapshot.at, view: api.build_view(snapshot, view).await })
 }

@@ -2,8 +2,9 @@
 
 use std::ops::Range;
 
+use antfarm_api::view;
 use antfarm_api::views::{
-    AnswerView, ApprovalView, ConditionValue, ConditionView, GraphFlow, NodeFlow, SubGraphView, TroubleView,
+    AnswerView, ApprovalView, ConditionValue, ConditionView, GraphFlowView, NodeFlowView, SubGraphs, Trouble,
 };
 use antfarm_model::{Name, NodeNo, OnCancel, When};
 use antfarm_scheduler::{
@@ -32,7 +33,7 @@ impl GraphSnapshot {
     }
 
     /// The ids of the `troubles` that have failed and meet `condition`.
-    pub(super) fn failed_with(&self, troubles: &[TroubleView], condition: fn(&Instance) -> bool) -> Vec<String> {
+    pub(super) fn failed_with(&self, troubles: &[Trouble], condition: fn(&Instance) -> bool) -> Vec<String> {
         let matches = |name: &&String| {
             let one = self.instance_id(name).ok().and_then(|id| self.graph.instance(id.node, id.index));
             one.is_some_and(|one| one.state == InstanceState::Failed && condition(one))
@@ -40,8 +41,8 @@ impl GraphSnapshot {
         troubles.iter().map(|trouble| &trouble.id).filter(matches).cloned().collect()
     }
 
-    pub(super) fn graph_flow(&self) -> GraphFlow {
-        let (graph, counts, mut flow) = (&self.graph, self.graph.counts(), GraphFlow::default());
+    pub(super) fn graph_flow(&self) -> GraphFlowView {
+        let (graph, counts, mut flow) = (&self.graph, self.graph.counts(), GraphFlowView::default());
         flow.cleaning_up = graph.is_cleaning_up() && matches!(graph.state(), GraphState::Running | GraphState::Paused);
         flow.cleanup_on_cancel = graph.shape().on_cancel() == OnCancel::Cleanup;
         if matches!(graph.state(), GraphState::Running | GraphState::Paused | GraphState::Cancelled) {
@@ -108,8 +109,8 @@ impl GraphSnapshot {
     }
 
     /// The view for lists, which omits the values of a condition.
-    pub(crate) fn node_flow(&self, node_ref: NodeRef) -> NodeFlow {
-        let (graph, node, mut flow) = (&self.graph, node_ref.node, NodeFlow::default());
+    pub(crate) fn node_flow(&self, node_ref: NodeRef) -> NodeFlowView {
+        let (graph, node, mut flow) = (&self.graph, node_ref.node, NodeFlowView::default());
         let options = graph.shape().options(node);
         flow.description = options.description.as_deref().map(str::to_owned);
         flow.has_outputs = graph.shape().has_outputs_at(node);
@@ -130,12 +131,14 @@ impl GraphSnapshot {
             pending: self.approvals(node_ref) > 0,
             answer: node_ref.index.and_then(|index| graph.answer(node, index)).map(answer_view),
         });
-        flow.sub_graph = options.sub_graph().map(|_| SubGraphView {
-            started: count(self.indexes(node_ref).filter_map(|index| graph.shape().child_of(node, index))),
-            failure: self.indexes(node_ref).find_map(|index| {
-                let (node, index) = graph.failure_below(node, index)?;
-                Some(self.trouble(NodeRef { node, index: Some(index) }, graph.instance(node, index)?))
-            }),
+        flow.sub_graph = options.sub_graph().map(|_| {
+            view!(SubGraphs {
+                started: count(self.indexes(node_ref).filter_map(|index| graph.shape().child_of(node, index))),
+                failure: self.indexes(node_ref).find_map(|index| {
+                    let (node, index) = graph.failure_below(node, index)?;
+                    Some(self.trouble(NodeRef { node, index: Some(index) }, graph.instance(node, index)?))
+                }),
+            })
         });
         flow
     }

@@ -2,7 +2,7 @@
 
 use antfarm_api::Deadlines;
 use antfarm_api::requests::ResumeQuery;
-use antfarm_api::views::GraphView;
+use antfarm_api::views::Graph;
 use antfarm_scheduler::{Command, PassedDeadlines};
 use axum::extract::Path;
 
@@ -15,7 +15,7 @@ pub(crate) async fn post(
     api: Api,
     Path(id): Path<String>,
     Params(query): Params<ResumeQuery>,
-) -> Result<Indexed<GraphView>, Problem> {
+) -> Result<Indexed<Graph>, Problem> {
     let graph = api.unless_archived(&id, Api::graph_number).await?;
     let deadlines = match query.deadlines {
         None => None,

@@ -1,7 +1,8 @@
 //! Retries a finished graph.
 
 use antfarm_api::requests::{NoQuery, RetryRequest};
-use antfarm_api::views::RetriedGraph;
+use antfarm_api::view;
+use antfarm_api::views::GraphRetry;
 use antfarm_scheduler::{Command, Reply, Retry};
 use axum::extract::Path;
 use bytes::Bytes;
@@ -17,16 +18,15 @@ pub(crate) async fn post(
     Path(id): Path<String>,
     _: NoQuery,
     body: Bytes,
-) -> Result<Indexed<RetriedGraph>, Problem> {
+) -> Result<Indexed<GraphRetry>, Problem> {
     let request: RetryRequest = if body.is_empty() { RetryRequest::default() } else { json(&body)? };
     let retry = command(&api.unless_archived(&id, Api::snapshot).await?, &request)?;
     let new = api.propose(Command::RetryGraph(retry)).await? == Reply::Retried { new: true };
     let snapshot = api.snapshot(&id)?;
     let (at, run) = (snapshot.at, snapshot.graph.run());
-    Ok(Indexed {
-        at,
-        view: RetriedGraph { graph: api.build_view(snapshot, GraphSnapshot::graph_view).await, run, new },
-    })
+    let mut graph = api.build_view(snapshot, GraphSnapshot::graph_view).await;
+    graph.run = Some(run);
+    Ok(Indexed { at, view: view!(GraphRetry { graph, new }) })
 }
 
 fn command(snapshot: &GraphSnapshot, request: &RetryRequest) -> Result<Retry, Problem> {

@@ -4,10 +4,8 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::Arc;
 
-use antfarm_api::views::{
-    CountsView, GraphView, JsonText, MaskedResults, NodeDetails, NodeReport, NodeView, OutputsView, Requirements,
-    StoredFiles, TroubleView,
-};
+use antfarm_api::view;
+use antfarm_api::views::{CountsView, Graph, JsonText, MaskedResults, Node, OutputsView, Trouble};
 use antfarm_model::{Dependency, ForagerNo, InstanceName, LogIndex, Name, NodeNo};
 use antfarm_scheduler::{GraphRecord, Instance, InstanceId, InstanceState, Pending, Stage, State};
 
@@ -212,14 +210,14 @@ impl GraphSnapshot {
         self.foragers.get(&number).map_or_else(|| format!("#{} (forgotten)", number.0), ToString::to_string)
     }
 
-    pub(crate) fn node_view(&self, node_ref: NodeRef) -> NodeView {
+    pub(crate) fn node_view(&self, node_ref: NodeRef) -> Node {
         let shape = self.graph.shape();
         let spec = shape.node(node_ref.node).expect("a NodeRef refers to an existing node");
         let tool = shape.tool(node_ref.node);
         let (state, instances) = self.states(node_ref);
         let instance = node_ref.index.and_then(|index| self.graph.instance(node_ref.node, index));
         let open = instance.and_then(|instance| instance.open.last());
-        NodeView {
+        view!(Node {
             graph: shape.graph().id.to_string(),
             id: self.name(node_ref),
             node: spec.id.to_string(),
@@ -241,15 +239,11 @@ impl GraphSnapshot {
             reason: instance
                 .filter(|one| one.state != InstanceState::Succeeded)
                 .and_then(|one| one.text.as_deref().map(for_display)),
-            needs: None,
-            needs_count: None,
-            args: None,
-            result: None,
-        }
+        })
     }
 
     /// Like `node_view`, with dependencies, arguments and result.
-    pub(crate) fn detailed_node_view(&self, node_ref: NodeRef) -> NodeView {
+    pub(crate) fn detailed_node_view(&self, node_ref: NodeRef) -> Node {
         let spec = self.graph.shape().node(node_ref.node).expect("a NodeRef refers to an existing node");
         let needs: Vec<Dependency> = spec.needs().collect();
         let names = needs.iter().take(MAX_DEPENDENCIES).map(|of| self.name(NodeRef { node: of.node, index: of.index }));
@@ -263,26 +257,22 @@ impl GraphSnapshot {
             .ok()
             .map(Into::into);
         let result = node_ref.index.and_then(|index| self.graph.instance(node_ref.node, index)?.result().cloned());
-        NodeView {
-            needs: Some(names.collect()),
-            needs_count: Some(needs.len()),
-            args: Some(args.map_or_else(JsonText::null, JsonText::shared)),
-            result: Some(result.map_or_else(JsonText::null, JsonText::shared)),
-            ..self.node_view(node_ref)
-        }
+        let mut view = self.node_view(node_ref);
+        (view.needs, view.needs_count) = (Some(names.collect()), Some(needs.len()));
+        view.args = Some(args.map_or_else(JsonText::null, JsonText::shared));
+        view.result = Some(result.map_or_else(JsonText::null, JsonText::shared));
+        view
     }
 
-    pub(crate) fn node_report(&self, node_ref: NodeRef) -> NodeReport {
-        let requires = label_map(self.graph.shape().requires(node_ref.node).map(AsRef::as_ref));
-        let details = NodeDetails { node: self.detailed_node_view(node_ref), requirements: Requirements { requires } };
-        let mut flow = self.node_flow(node_ref);
-        flow.condition = self.condition_with_values(node_ref);
-        NodeReport {
-            details,
-            stored: StoredFiles { outputs: self.outputs(node_ref) },
-            flow,
-            resources: self.node_resources(node_ref),
-        }
+    /// The view with all fields. It may parse results, so a node with a condition needs a blocking thread.
+    pub(crate) fn full_node_view(&self, node_ref: NodeRef) -> Node {
+        let mut view = self.detailed_node_view(node_ref);
+        view.requires = label_map(self.graph.shape().requires(node_ref.node).map(AsRef::as_ref));
+        view.outputs = self.outputs(node_ref);
+        view.flow = self.node_flow(node_ref);
+        view.flow.condition = self.condition_with_values(node_ref);
+        view.resources = self.node_resources(node_ref);
+        view
     }
 
     /// The indexes of the instances that `node_ref` selects.
@@ -333,7 +323,7 @@ impl GraphSnapshot {
         (count > 0).then(|| MaskedResults { count, first: masked.map(|(node_ref, _)| self.name(node_ref)).collect() })
     }
 
-    pub(crate) fn graph_view(&self) -> GraphView {
+    pub(crate) fn graph_view(&self) -> Graph {
         let mut view = graph_view(&self.graph);
         if NEEDS_ATTENTION.iter().any(|state| view.nodes.of(state.to_api()) > 0) {
             let troubles = self.instances().filter(|(node_ref, one)| {
@@ -354,9 +344,9 @@ impl GraphSnapshot {
         view
     }
 
-    pub(super) fn trouble(&self, node_ref: NodeRef, instance: &Instance) -> TroubleView {
+    pub(super) fn trouble(&self, node_ref: NodeRef, instance: &Instance) -> Trouble {
         let reason = instance.text.as_deref().map(for_display);
-        TroubleView { id: self.name(node_ref), state: instance.state.to_api().into(), reason }
+        view!(Trouble { id: self.name(node_ref), state: instance.state.to_api().into(), reason })
     }
 }
 

@@ -1,7 +1,8 @@
 //! Routes that return a graph's nodes and edges, and the states of its nodes.
 
 use antfarm_api::requests::{NoQuery, ParentQuery};
-use antfarm_api::views::{ProgressReport, RangeReport, StateRange, Structure, StructureNode};
+use antfarm_api::view;
+use antfarm_api::views::{GraphProgress, NodeRange, Structure, StructureNode};
 use antfarm_model::NodeNo;
 use axum::Json;
 use axum::extract::Path;
@@ -21,12 +22,12 @@ pub(crate) async fn show(api: Api, Path(id): Path<String>, uri: Uri) -> Result<R
     Ok(api.build_large_view(move || Json(structure(&snapshot, &nodes)).into_response()).await)
 }
 
-pub(crate) async fn progress(api: Api, Path(id): Path<String>, uri: Uri) -> Result<Indexed<ProgressReport>, Problem> {
+pub(crate) async fn progress(api: Api, Path(id): Path<String>, uri: Uri) -> Result<Indexed<GraphProgress>, Problem> {
     let (snapshot, nodes) = select(&api, &id, &uri).await?;
     let (at, number) = (snapshot.at, snapshot.graph.no.0);
     Ok(Indexed {
         at,
-        view: ProgressReport { number, ranges: api.build_view(snapshot, move |it| ranges(it, &nodes)).await },
+        view: view!(GraphProgress { number, ranges: api.build_view(snapshot, move |it| ranges(it, &nodes)).await }),
     })
 }
 
@@ -56,16 +57,16 @@ fn structure(snapshot: &GraphSnapshot, selected: &[NodeNo]) -> Structure {
     Structure { number: snapshot.graph.no.0, total_nodes: selected.len() as u64, nodes, omits_edges }
 }
 
-fn ranges(snapshot: &GraphSnapshot, selected: &[NodeNo]) -> Vec<RangeReport> {
-    let mut ranges: Vec<RangeReport> = Vec::new();
+fn ranges(snapshot: &GraphSnapshot, selected: &[NodeNo]) -> Vec<NodeRange> {
+    let mut ranges: Vec<NodeRange> = Vec::new();
     for &node in selected.iter().take(Structure::MAX_NODES) {
         let (state, instances) = snapshot.states(snapshot.whole_node(node));
         let state = state.to_api();
         let (tolerated, approvals) =
             (snapshot.has_tolerated_failure(node), snapshot.approvals(snapshot.whole_node(node)));
-        let report = |nodes| RangeReport { range: StateRange { state, nodes, instances }, tolerated, approvals };
+        let report = |nodes| view!(NodeRange { state, nodes, instances, tolerated, approvals });
         match ranges.last_mut() {
-            Some(last) if instances.is_none() && *last == report(last.range.nodes) => last.range.nodes += 1,
+            Some(last) if instances.is_none() && *last == report(last.nodes) => last.nodes += 1,
             Some(_) | None => ranges.push(report(1)),
         }
     }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use antfarm_api::requests::{ApproveRequest, NoQuery, RejectRequest};
-use antfarm_api::views::{DecidedNode, JsonText};
+use antfarm_api::views::{JsonText, NodeDecision};
 use antfarm_model::InstanceName;
 use antfarm_scheduler::{Command, FlowCommand, InstanceId, Refusal};
 use axum::Json;
@@ -25,7 +25,7 @@ pub(crate) async fn approve(
     Path(path): Path<(String, String)>,
     _: NoQuery,
     body: Bytes,
-) -> Result<Json<DecidedNode>, Problem> {
+) -> Result<Json<NodeDecision>, Problem> {
     let ApproveRequest { value, by, why, run } = json(&body)?;
     let value = api.bounded_result("value", value.as_ref().map_or("true", JsonText::as_str))?;
     answer(&api, path, Some(value), (&by, &why), run).await
@@ -36,7 +36,7 @@ pub(crate) async fn reject(
     Path(path): Path<(String, String)>,
     _: NoQuery,
     body: Bytes,
-) -> Result<Json<DecidedNode>, Problem> {
+) -> Result<Json<NodeDecision>, Problem> {
     let RejectRequest { by, why, run } = json(&body)?;
     answer(&api, path, None, (&by, &why), run).await
 }
@@ -47,7 +47,7 @@ async fn answer(
     value: Option<Arc<str>>,
     (by, why): (&str, &str),
     run: Option<u32>,
-) -> Result<Json<DecidedNode>, Problem> {
+) -> Result<Json<NodeDecision>, Problem> {
     let by = bounded_text("by", by, api.caller.as_ref().map_or("somebody", |caller| caller.name.as_str()))?;
     let why = bounded_text("why", why, "")?;
     let snapshot = api.unless_archived(&id, Api::snapshot).await?;

@@ -1,8 +1,8 @@
 //! Lists the attempts of an instance.
 
-use antfarm_api::AttemptState;
 use antfarm_api::requests::NoQuery;
-use antfarm_api::views::{AttemptReport, AttemptReportPage, AttemptView, DecidedView, OlderView};
+use antfarm_api::views::{Attempt, AttemptList, DecidedView, OlderView};
+use antfarm_api::{AttemptState, view};
 use antfarm_scheduler::{AttemptId, AttemptTimes, ClosedAttempt, Decided, Ending, InstanceId};
 use axum::Json;
 use axum::extract::Path;
@@ -18,11 +18,11 @@ pub(crate) async fn list(
     api: Api,
     Path((id, node)): Path<(String, String)>,
     _: NoQuery,
-) -> Result<Json<AttemptReportPage>, Problem> {
+) -> Result<Json<AttemptList>, Problem> {
     let snapshot = api.find_graph(&id).await?;
     let id = snapshot.instance_id(&node)?;
     let Some(instance) = snapshot.graph.instance(id.node, id.index) else {
-        return Ok(Json(AttemptReportPage::default()));
+        return Ok(Json(AttemptList::default()));
     };
     let older = instance.older.as_deref().map(|older| {
         let view = |(ending, count): (Ending, u32)| OlderView {
@@ -32,22 +32,20 @@ pub(crate) async fn list(
         };
         older.endings().map(view).collect()
     });
-    let mut attempts: Vec<AttemptView> = instance.closed.iter().map(|attempt| closed(&snapshot, attempt)).collect();
+    let mut attempts: Vec<Attempt> = instance.closed.iter().map(|attempt| closed(&snapshot, attempt)).collect();
     attempts.extend(api.open_attempts(&snapshot, id));
     attempts.sort_by_key(|view| view.fence);
     let outputs = snapshot.outputs(NodeRef { node: id.node, index: Some(id.index) });
     let stored_by = instance.outputs().map(|outputs| outputs.key.fence.0);
-    let report =
-        |attempt: AttemptView| AttemptReport { outputs: outputs.filter(|_| stored_by == Some(attempt.fence)), attempt };
-    Ok(Json(AttemptReportPage {
-        attempts: attempts.into_iter().map(report).collect(),
-        older: older.unwrap_or_default(),
-    }))
+    if let Some(attempt) = attempts.iter_mut().find(|attempt| stored_by == Some(attempt.fence)) {
+        attempt.outputs = outputs;
+    }
+    Ok(Json(view!(AttemptList { attempts, older: older.unwrap_or_default() })))
 }
 
-fn closed(snapshot: &GraphSnapshot, attempt: &ClosedAttempt) -> AttemptView {
+fn closed(snapshot: &GraphSnapshot, attempt: &ClosedAttempt) -> Attempt {
     let AttemptTimes { assigned_at, started_at } = attempt.times;
-    AttemptView {
+    view!(Attempt {
         fence: attempt.fence.0,
         epoch: attempt.epoch.0,
         forager: snapshot.forager(attempt.forager),
@@ -58,7 +56,7 @@ fn closed(snapshot: &GraphSnapshot, attempt: &ClosedAttempt) -> AttemptView {
         closed_at: Some(attempt.closed_at.to_string()),
         message: attempt.message.as_deref().map(str::to_owned),
         decided: attempt.decided.as_deref().map(decided),
-    }
+    })
 }
 
 fn decided(decided: &Decided) -> DecidedView {
@@ -67,23 +65,19 @@ fn decided(decided: &Decided) -> DecidedView {
 }
 
 impl Api {
-    fn open_attempts(&self, snapshot: &GraphSnapshot, instance: InstanceId) -> Vec<AttemptView> {
+    fn open_attempts(&self, snapshot: &GraphSnapshot, instance: InstanceId) -> Vec<Attempt> {
         let open = snapshot.graph.instance(instance.node, instance.index).map(|one| one.open.clone());
         self.shared.replica.read(|state| {
             let view = |open: antfarm_scheduler::OpenAttempt| {
                 let attempt = state.forager(open.forager)?.attempt(&AttemptId { instance, fence: open.fence })?;
-                Some(AttemptView {
+                Some(view!(Attempt {
                     fence: open.fence.0,
                     epoch: attempt.epoch.0,
                     forager: snapshot.forager(open.forager),
                     state: AttemptState::Open.into(),
-                    manner: None,
                     assigned_at: attempt.times.assigned_at.to_string(),
                     started_at: attempt.times.started_at.map(|at| at.to_string()),
-                    closed_at: None,
-                    message: None,
-                    decided: None,
-                })
+                }))
             };
             open.into_iter().flatten().filter_map(view).collect()
         })

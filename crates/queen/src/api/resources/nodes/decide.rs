@@ -4,7 +4,8 @@ use std::sync::Arc;
 
 use antfarm_api::Verdict as Requested;
 use antfarm_api::requests::{DecideRequest, NoQuery};
-use antfarm_api::views::{DecidedNode, JsonText};
+use antfarm_api::view;
+use antfarm_api::views::{JsonText, NodeDecision};
 use antfarm_model::Fence;
 use antfarm_scheduler::{Command, Decision, Reply, Verdict};
 use axum::Json;
@@ -25,7 +26,7 @@ pub(crate) async fn post(
     Path((id, node)): Path<(String, String)>,
     _: NoQuery,
     body: Bytes,
-) -> Result<Json<DecidedNode>, Problem> {
+) -> Result<Json<NodeDecision>, Problem> {
     let request: DecideRequest = json(&body)?;
     let instance = api.unless_archived(&id, Api::snapshot).await?.instance_id(&node)?;
     let verdict = match (request.verdict, request.result) {
@@ -52,10 +53,10 @@ pub(crate) async fn post(
 
 impl Api {
     /// Resolves the name again, because a retry may have discarded the node since the command was applied.
-    pub(super) fn decided_node(&self, id: &str, node: &str, reply: &Reply) -> Result<Json<DecidedNode>, Problem> {
+    pub(super) fn decided_node(&self, id: &str, node: &str, reply: &Reply) -> Result<Json<NodeDecision>, Problem> {
         let snapshot = self.snapshot(id)?;
         let node = snapshot.detailed_node_view(snapshot.node_ref(node)?);
-        Ok(Json(DecidedNode { new: *reply == Reply::Decided { new: true }, node }))
+        Ok(Json(view!(NodeDecision { new: *reply == Reply::Decided { new: true }, node })))
     }
 
     pub(super) fn bounded_result(&self, name: &str, json: &str) -> Result<Arc<str>, Problem> {

@@ -1,8 +1,7 @@
 //! Builds the API views of a schedule, with times in the schedule's time zone.
 
-use antfarm_api::views::{
-    BlockerView, JsonText, RunTotalsView, RunView, ScheduleDetails, ScheduleReport, ScheduleView,
-};
+use antfarm_api::view;
+use antfarm_api::views::{BlockerView, JsonText, RunTotalsView, RunView, Schedule};
 use antfarm_calendar::Calendar;
 use antfarm_model::{Timing, WallTime};
 use antfarm_scheduler::{Blocker, Run, RunKind, RunOutcome, RunRecord, ScheduleRecord, State, Times};
@@ -31,7 +30,7 @@ impl Snapshot {
         }
     }
 
-    pub(super) fn view(&self, now: WallTime) -> ScheduleView {
+    pub(super) fn view(&self, now: WallTime) -> Schedule {
         let (record, definition, zone) = (&self.record, self.record.definition(), self.zone());
         let (cron, every) = match &definition.timing {
             Timing::Cron(expression) => (Some(expression.to_string()), None),
@@ -39,7 +38,7 @@ impl Snapshot {
         };
         let next = zone.0.iter().flat_map(|calendar| calendar.times_after(now.max(record.cursor())));
         let totals = record.totals();
-        ScheduleView {
+        view!(Schedule {
             id: definition.id.to_string(),
             paused: record.is_paused(),
             paused_by_restore: record.is_paused_by_restore(),
@@ -55,29 +54,25 @@ impl Snapshot {
             last: record.history().next_back().map(|entry| zone.entry(entry)),
             created_at: record.created_at().to_string(),
             updated_at: record.updated_at().to_string(),
-        }
+        })
     }
 
-    pub(super) fn report(&self, now: WallTime) -> ScheduleReport {
-        let view = |blocker: &Blocker| BlockerView {
+    /// The view with all fields.
+    pub(super) fn full_view(&self, now: WallTime) -> Schedule {
+        let blocker = |blocker: &Blocker| BlockerView {
             graph: blocker.graph.to_string(),
             node: blocker.node.clone(),
             forager: blocker.forager.as_ref().map(ToString::to_string),
             detail: blocker.to_string(),
         };
-        let bundle = self.record.bundle().map(|digest| digest.to_string());
-        ScheduleReport { details: self.details(now), blocked_by: self.blockers.iter().map(view).collect(), bundle }
-    }
-
-    fn details(&self, now: WallTime) -> ScheduleDetails {
-        let (definition, zone) = (self.record.definition(), self.zone());
-        ScheduleDetails {
-            schedule: self.view(now),
-            params: definition.params.clone(),
-            graph: JsonText::shared(definition.graph.clone()),
-            history: self.record.history().rev().map(|entry| zone.entry(entry)).collect(),
-            tzdb: antfarm_calendar::tzdb_version().to_owned(),
-        }
+        let (definition, zone, mut view) = (self.record.definition(), self.zone(), self.view(now));
+        view.params = Some(definition.params.clone());
+        view.graph = Some(JsonText::shared(definition.graph.clone()));
+        view.history = Some(self.record.history().rev().map(|entry| zone.entry(entry)).collect());
+        view.tzdb = Some(antfarm_calendar::tzdb_version().to_owned());
+        view.blocked_by = self.blockers.iter().map(blocker).collect();
+        view.bundle = self.record.bundle().map(|digest| digest.to_string());
+        view
     }
 
     pub(super) fn is_queued(&self, run: Run) -> bool {

@@ -27,3 +27,13 @@ def test_a_run_that_waits_asks_less_and_less_often_until_it_moves():
         counts = {"ready": 0, "assigned": 0, "running": 0, "waiting": 2 if check <= 100 else 1}
         progress.explain({"id": "g", "state": "running", "nodes": counts})
     assert asked == [1, 2, 4, 8, 16, 32, 64, 101, 102]
+
+
+def test_a_busy_pinned_forager_gives_no_notice_and_hides_no_later_one(capsys):
+    why = {"reason": "pin_not_met", "explanation": "it is pinned"}
+    client = SimpleNamespace(nodes=lambda *_, **__: iter([{"id": "a"}]), explain=lambda *_: why)
+    progress = Progress(client, is_shown=False)
+    for obstacle, notices in [("full", 0), ("quarantined", 1), ("draining", 1), ("draining", 0)]:
+        why["foragers"] = [{"name": "f", "obstacle": obstacle}]
+        progress.explain({"id": "g", "state": "running", "nodes": {"ready": 1, "assigned": 0, "running": 0}})
+        assert capsys.readouterr().err.count("g/a waits") == notices

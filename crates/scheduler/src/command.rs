@@ -5,6 +5,7 @@ mod archive;
 mod backup;
 mod blocker;
 mod codec_error;
+mod compat;
 mod drill;
 mod entry;
 mod event;
@@ -20,7 +21,7 @@ mod schedule;
 use std::sync::Arc;
 
 use antfarm_model::{
-    CostClass, FeatureLevel, Fence, ForagerNo, GraphNo, Incarnation, Manifest, Name, NodeNo, Outputs, Span, ToolLimits,
+    CostClass, FeatureLevel, Fence, ForagerNo, GraphNo, Incarnation, Manifest, Name, NodeNo, Outputs, Span,
 };
 use serde::{Deserialize, Serialize};
 
@@ -32,6 +33,7 @@ pub use archive::ArchiveCommand;
 pub use backup::BackupCommand;
 pub use blocker::{Blocker, BlockerState};
 pub use codec_error::CodecError;
+pub use compat::LimitedTool;
 pub use drill::DrillCommand;
 pub use entry::Entry;
 pub use event::Event;
@@ -465,15 +467,4 @@ pub struct Retry {
     pub from: Option<NodeNo>,
     /// Allows repeating irrevocable instances that may already have taken effect.
     pub repeat_irrevocable: bool,
-}
-
-/// A manifest with limits, for [`Command::PutLimitedTool`].
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-pub struct LimitedTool {
-    /// The tool's manifest.
-    pub manifest: Manifest,
-    /// The tool's disconnect grace.
-    pub grace: Option<Span>,
-    /// The tool's limits. They apply at once, also to running graphs.
-    pub limits: ToolLimits,
 }

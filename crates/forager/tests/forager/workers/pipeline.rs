@@ -8,7 +8,7 @@ use antfarm_model::CostClass;
 use antfarm_protocol::NeedsSlot;
 
 use super::*;
-use crate::queen::start_in;
+use crate::queen::{start_in, wait_for_status};
 
 /// With clocks that stand still, every attempt counts as short, and the forager itself returns none.
 struct Frozen(SystemEnvironment, Duration);
@@ -91,8 +91,9 @@ async fn an_attempt_that_the_keeper_returns_is_not_counted_as_a_call() {
     let assign = farm.next(("t", "null"), Pure, "touch ran");
     farm.session.send([assign]).await;
     while !matches!(farm.session.receive().await, ForagerMessage::Returned(_)) {}
-    let mut status = farm.forager.as_ref().expect("it runs").watch();
-    assert_eq!(status.wait_for(|status| status.running == 2).await.expect("it runs").calls.number, 16 + 2);
+    let forager = farm.forager.as_ref().expect("it runs");
+    wait_for_status(forager, |status| status.running == 2).await;
+    assert_eq!(forager.status().calls.number, 16 + 2);
 }
 
 async fn check_return(change: fn(&mut Assign)) {

@@ -19,7 +19,7 @@ use tokio::sync::mpsc;
 pub(crate) use allocation::{Allocation, GPU_VARIABLE};
 pub(crate) use exit::{excerpt, failure, interpret_exit};
 pub(crate) use log::{Log, LogRequest, Slice, at_level};
-pub(crate) use program::{Exit, ExitReport, ExitRules, Measurement, SIGKILL, Start, StartOptions};
+pub(crate) use program::{Ended, Exit, ExitRules, Measurement, SIGKILL, Shortage, Start};
 pub(crate) use worker::{WorkerBundle, WorkerCall, WorkerEnd, WorkerLimits};
 
 use crate::process::ProcessMark;

@@ -156,8 +156,8 @@ impl Forager {
         }
         let lease = found.as_ref().map_or(Deadlines::PAST, |found| found.inventory.lease);
         let level = found.as_ref().map_or(KeeperLevel::LATEST, |found| found.inventory.level);
-        let graces = found.as_ref().map(|found| found.inventory.graces.clone()).unwrap_or_default();
-        let held = found.as_ref().map(|found| found.inventory.allocations.clone()).unwrap_or_default();
+        let graces = found.as_ref().map(|found| found.inventory.graces()).unwrap_or_default();
+        let held = found.as_ref().map(|found| found.inventory.allocations()).unwrap_or_default();
         let keeper = KeeperClient::open(keeper_context, found);
         for attempt in unjournaled {
             tracing::warn!(%attempt, "the keeper has an attempt that is not in the journal; terminating it");
@@ -291,7 +291,7 @@ fn session_context(
 fn capacity(options: &ForagerOptions, level: KeeperLevel) -> Option<Extension> {
     let (capacity, enforcement) =
         (options.resources.amounts().or(&Resources::default()), options.enforcement_in_force());
-    (level.supports_resources() && !capacity.is_empty()).then(|| {
+    (level >= KeeperLevel::Workers && !capacity.is_empty()).then(|| {
         tracing::info!(enforcement = enforcement.as_str(), "capacity: {capacity}");
         Extension::Capacity(ForagerResources { capacity, enforcement })
     })

@@ -14,6 +14,7 @@
 mod address;
 mod channel;
 mod client;
+mod codec;
 mod command;
 mod deadlines;
 mod descriptors;

@@ -39,8 +39,8 @@ impl Runner {
         let (stop, stopped) = oneshot::channel();
         match tool {
             Tool::Program(program) => match executor::prepare(&program, &job, self.context.result_bytes.bytes()) {
-                Ok((start, options)) => {
-                    self.keeper.start(start, options, job.grace);
+                Ok(start) => {
+                    self.keeper.start(start);
                     return self.program(attempt);
                 }
                 Err(error) => {

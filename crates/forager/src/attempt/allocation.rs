@@ -1,4 +1,4 @@
-//! The resources that an attempt holds. The type is part of the keeper protocol, so its encoding must not change.
+//! The resources that an attempt holds.
 
 use std::path::PathBuf;
 
@@ -27,10 +27,6 @@ impl Allocation {
     pub(crate) fn amounts(&self) -> Resources {
         let (gpus, named) = (Some(self.gpus.len() as u64), self.named.iter().cloned().collect());
         Resources { millicpus: self.millicpus, memory_bytes: self.memory_bytes, gpus, named }
-    }
-
-    pub(crate) fn memory_limit(&self) -> Option<u64> {
-        self.memory_bytes.filter(|_| self.is_enforced)
     }
 
     /// Appends the allocation's variables to those of a program, where the last value of a name applies.

@@ -4,7 +4,7 @@ use antfarm_model::{OutputFormat, PERMANENT_FAILURE, Resource};
 use antfarm_protocol::{FailureKind, JsonText, LARGEST_LOG_BYTES, Outcome};
 use serde_json::Value;
 
-use crate::attempt::{End, Exit, ExitReport, ExitRules, Log, Measurement, SIGKILL, WorkerEnd, stack_trace};
+use crate::attempt::{End, Ended, Exit, ExitRules, Log, Measurement, SIGKILL, WorkerEnd, stack_trace};
 use crate::config::OnMasked;
 
 /// `EX_TEMPFAIL`: the exit status by which a program reports a temporary failure that is worth a retry.
@@ -35,19 +35,18 @@ const EXCERPT_CHARACTERS: usize = 80;
 /// Separates standard error from standard output in the log of a failed program.
 const STDOUT_HEADING: &str = "--- standard output ---\n";
 
-/// Returns how an attempt ended. Appends the end of standard error to `log`, followed by standard output if the program
-/// did not succeed.
-pub(crate) fn interpret_exit(ended: &ExitReport, rules: &ExitRules, result_bytes: usize, log: &mut Log) -> End {
-    log.push(&ended.log);
-    let own = outcome(ended, rules, result_bytes);
+/// Returns how an attempt ended, and its log. If the program did not succeed, the log ends with its standard output.
+pub(crate) fn interpret_exit(mut ended: Ended, rules: &ExitRules, result_bytes: usize) -> (End, Log) {
+    let own = outcome(&ended, rules, result_bytes);
     if !matches!(own, Outcome::Succeeded { .. }) {
-        append_output(log, ended);
+        append_output(&mut ended.log, &ended.output);
     }
-    match ended.stopped {
+    let end = match ended.stopped {
         Some(cause) => End::Stopped { cause, own: ended.exit.status().map(|_| own) },
         None if ended.exit == Exit::NoSlot => End::NoSlot,
         None => End::Finished(own),
-    }
+    };
+    (end, ended.log)
 }
 
 /// Builds a failure, and shortens its message to fit the protocol's limit with room for a note from the leader.
@@ -61,7 +60,7 @@ pub(crate) fn excerpt(output: &[u8]) -> String {
     String::from_utf8_lossy(output).chars().take(EXCERPT_CHARACTERS).collect()
 }
 
-fn outcome(ended: &ExitReport, rules: &ExitRules, result_bytes: usize) -> Outcome {
+fn outcome(ended: &Ended, rules: &ExitRules, result_bytes: usize) -> Outcome {
     let is_external = ended.stopped.is_none();
     // The shell around a `run` command must not hide that the command's effect is unknown.
     let hides_signal =
@@ -73,7 +72,7 @@ fn outcome(ended: &ExitReport, rules: &ExitRules, result_bytes: usize) -> Outcom
                 return failure(FailureKind::BadResult, MASKED_RESULT.to_owned());
             }
             Ok(result) => return Outcome::Succeeded { result },
-            Err((kind, summary)) => return failure(kind, with_tail(summary, &ended.log)),
+            Err((kind, summary)) => return failure(kind, with_tail(summary, &ended.log.end())),
         },
         Exit::Code(EXIT_TEMPORARY) => (FailureKind::Temporary, "exit code 75 (temporary)".to_owned()),
         Exit::Code(EXIT_FENCED) => (FailureKind::Fenced, "exit code 76 (refused by the target's fence)".to_owned()),
@@ -90,6 +89,7 @@ fn outcome(ended: &ExitReport, rules: &ExitRules, result_bytes: usize) -> Outcom
         Exit::Worker(WorkerEnd::Error { message, .. }) => (FailureKind::Exit, message.clone()),
         // As after a signal, it is unknown whether the attempt had its effect.
         Exit::Worker(WorkerEnd::Unanswered(why)) => (FailureKind::Signal, why.clone()),
+        Exit::Shortage(shortage) => (FailureKind::Signal, shortage.to_string()),
         Exit::NotStarted(why) => (FailureKind::NotStarted, why.clone()),
         Exit::Unknown | Exit::NoSlot => return Outcome::Interrupted,
     };
@@ -97,7 +97,8 @@ fn outcome(ended: &ExitReport, rules: &ExitRules, result_bytes: usize) -> Outcom
     if forbids_retry || ended.exit.status().is_some_and(|code| rules.no_retry_exit_codes.contains(&code)) {
         summary.insert_str(0, PERMANENT_FAILURE);
     }
-    let printed = if ended.log.trim_ascii().is_empty() { &ended.output } else { &ended.log };
+    let log = ended.log.end();
+    let printed = if log.trim_ascii().is_empty() { &ended.output } else { &log };
     failure(kind, with_tail(summary, printed))
 }
 
@@ -110,7 +111,7 @@ fn describe_kill(measurement: Option<Measurement>) -> String {
 }
 
 /// The result of a program that exited with status 0.
-fn result(ended: &ExitReport, rules: &ExitRules, limit: usize) -> Result<JsonText, (FailureKind, String)> {
+fn result(ended: &Ended, rules: &ExitRules, limit: usize) -> Result<JsonText, (FailureKind, String)> {
     let set = |value| if rules.is_shell { format!("`output: {value}`") } else { format!("`output = \"{value}\"`") };
     let too_large = || {
         let remedy = if matches!(ended.exit, Exit::Worker(_)) {
@@ -169,17 +170,17 @@ fn with_tail(summary: String, printed: &[u8]) -> String {
 
 /// Appends the end of standard output to the log, after standard error. A queen of version 0.1.0 shows only the log's
 /// last 64 KiB, so the output is cut to leave up to half of that space for standard error.
-fn append_output(log: &mut Log, ended: &ExitReport) {
-    if ended.output.is_empty() {
+fn append_output(log: &mut Log, output: &[u8]) {
+    if output.is_empty() {
         return;
     }
-    let mut room = LARGEST_LOG_BYTES;
-    if !ended.log.is_empty() {
-        let heading = format!("{}{STDOUT_HEADING}", if ended.log.ends_with(b"\n") { "" } else { "\n" });
+    let (errors, mut room) = (log.end(), LARGEST_LOG_BYTES);
+    if !errors.is_empty() {
+        let heading = format!("{}{STDOUT_HEADING}", if errors.ends_with(b"\n") { "" } else { "\n" });
         log.push(heading.as_bytes());
-        room -= ended.log.len().min(LARGEST_LOG_BYTES / 2) + heading.len();
+        room -= errors.len().min(LARGEST_LOG_BYTES / 2) + heading.len();
     }
-    log.push(last(&ended.output, room));
+    log.push(last(output, room));
 }
 
 fn last(bytes: &[u8], count: usize) -> &[u8] {

@@ -1,20 +1,22 @@
-//! How a program is started, and how it exited. These types are part of the keeper protocol, so their encoding must not
-//! change.
+//! How a program is started, and how it ended. Both records travel whole between forager, keeper and sentry.
+//!
+//! A field is not sent while it has its default value. The default of a new field must therefore mean what a release
+//! without that field does.
 
 use std::path::PathBuf;
 use std::time::Duration;
 
-use antfarm_model::{OutputFormat, ResourceUsage};
+use antfarm_model::{Fence, GraphNo, NodeNo, OutputFormat, ResourceUsage, Span};
 use antfarm_protocol::AttemptRef;
 use serde::{Deserialize, Serialize};
 
-use crate::attempt::{Allocation, StopCause, WorkerCall, WorkerEnd};
+use crate::attempt::{Allocation, Log, StopCause, WorkerCall, WorkerEnd};
 use crate::config::OnMasked;
 
 /// The number of SIGKILL, as it appears in [`Exit::Signal`].
 pub(crate) const SIGKILL: i32 = 9;
 
-/// The forager's request to the keeper to run a program.
+/// The forager's request to run a program. A keeper obeys every field, or refuses the attempt.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Start {
     pub(crate) attempt: AttemptRef,
@@ -22,41 +24,61 @@ pub(crate) struct Start {
     pub(crate) mark: u64,
     /// Whether the program must stop when the lease ends.
     pub(crate) guarded: bool,
+    /// The disconnect grace: how long a guarded program may outlive the lease.
+    pub(crate) grace: Span,
     /// The program and its arguments.
     pub(crate) command: Vec<String>,
     /// The variables to add to the base environment.
     pub(crate) environment: Vec<(String, String)>,
+    /// The variables in `environment` whose values are masked in everything that the program prints.
+    pub(crate) secret_variables: Vec<String>,
+    /// What to do if masking secrets changes the result.
+    pub(crate) on_masked: OnMasked,
+    /// The program's working directory. If unset, the keeper provides an empty directory.
+    pub(crate) cwd: Option<PathBuf>,
     /// The program's standard input.
     pub(crate) input: String,
     /// The limit on standard output. A larger output is reported as too large.
     pub(crate) output_bytes: u64,
+    pub(crate) rules: ExitRules,
+    /// The attempt's resources, if it has a request.
+    pub(crate) allocation: Option<Box<Allocation>>,
+    /// Set if the attempt runs in a persistent worker.
+    pub(crate) worker: Option<Box<WorkerCall>>,
+    /// How long the attempt may wait in the keeper for a slot. `None` if it has one.
+    pub(crate) slot_wait: Option<Duration>,
+    /// Whether to report the start at once. Otherwise it is reported only if the attempt runs for some time.
+    pub(crate) reports_start: bool,
 }
 
-/// The options that level 2 of the keeper protocol adds to a [`Start`].
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct StartOptions {
-    /// The program's working directory. If unset, the keeper provides an empty directory.
-    pub(crate) cwd: Option<PathBuf>,
-    /// The variables in [`Start::environment`] whose values are masked in everything that the program prints.
-    pub(crate) secret_variables: Vec<String>,
-    pub(crate) rules: ExitRules,
-    /// What to do if masking secrets changes the result. It is not serialized here, because this encoding must not
-    /// change; `KeeperRequest::StartWithMasking` carries it.
-    #[serde(skip)]
-    pub(crate) on_masked: OnMasked,
-    /// The attempt's resources, if it has a request. `KeeperRequest::StartLimited` carries them.
-    #[serde(skip)]
-    pub(crate) allocation: Option<Box<Allocation>>,
-    /// Set if the attempt runs in a persistent worker. `KeeperRequest::StartPersistent` carries it.
-    #[serde(skip)]
-    pub(crate) worker: Option<Box<WorkerCall>>,
-    /// How long the attempt may wait in the keeper for a slot, unless it has one. `KeeperRequest::StartQueued` carries it.
-    #[serde(skip)]
-    pub(crate) slot_wait: Option<Duration>,
-    /// Whether the start counts against a rate limit, and so is reported at once. `KeeperRequest::StartLimited` and
-    /// `KeeperRequest::StartPersistent` carry it.
-    #[serde(skip)]
-    pub(crate) has_rate: bool,
+impl Start {
+    /// The bytes of memory at which the program is killed.
+    pub(crate) fn memory_limit(&self) -> Option<u64> {
+        self.allocation.as_ref().filter(|allocation| allocation.is_enforced)?.memory_bytes
+    }
+}
+
+impl Default for Start {
+    fn default() -> Self {
+        Self {
+            attempt: AttemptRef { graph: GraphNo(0), node: NodeNo(0), index: 0, fence: Fence(0) },
+            mark: 0,
+            guarded: false,
+            grace: Span(0),
+            command: Vec::new(),
+            environment: Vec::new(),
+            secret_variables: Vec::new(),
+            on_masked: OnMasked::Warn,
+            cwd: None,
+            input: String::new(),
+            output_bytes: 0,
+            rules: ExitRules::default(),
+            allocation: None,
+            worker: None,
+            slot_wait: None,
+            reports_start: false,
+        }
+    }
 }
 
 /// How to interpret a program's exit. The keeper stores these rules, so that they still apply after the forager
@@ -70,9 +92,10 @@ pub(crate) struct ExitRules {
     pub(crate) is_shell: bool,
 }
 
-/// The exit status and output of a program.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct ExitReport {
+/// How an attempt ended under the keeper. A forager ignores the fields that it does not know, so anything new that
+/// changes the outcome must be a variant of [`Exit`].
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Ended {
     pub(crate) exit: Exit,
     /// Why the program was stopped, or `None` if it exited on its own.
     pub(crate) stopped: Option<StopCause>,
@@ -81,19 +104,34 @@ pub(crate) struct ExitReport {
     pub(crate) output: Vec<u8>,
     /// Whether standard output exceeded its limit.
     pub(crate) too_large: bool,
-    /// The end of the program's standard error.
-    pub(crate) log: Vec<u8>,
-    /// The tool's `on_masked` setting, if masking secrets changed `output`. It is not serialized here, because this
-    /// encoding must not change; `KeeperEvent::EndedMasked` carries it.
-    #[serde(skip)]
+    /// The tool's `on_masked` setting, if masking secrets changed `output`.
     pub(crate) masked: Option<OnMasked>,
-    /// What the program used. `KeeperEvent::Measured` carries it.
-    #[serde(skip)]
+    /// The program's standard error. The keeper adds it when it sends the record.
+    pub(crate) log: Log,
+    /// What the program used.
     pub(crate) measurement: Option<Measurement>,
 }
 
+impl Ended {
+    /// An end without any output.
+    pub(crate) fn without_output(exit: Exit, stopped: Option<StopCause>) -> Self {
+        Self { exit, stopped, ..Self::default() }
+    }
+
+    /// The end of a program that was not started, with the reason.
+    pub(crate) fn not_started(reason: String, stopped: Option<StopCause>) -> Self {
+        Self::without_output(Exit::NotStarted(reason), stopped)
+    }
+
+    /// Adds the measurement. A kill at the limit replaces the exit, because a parent may have seen its child die first.
+    pub(crate) fn measured(self, measurement: Option<Measurement>) -> Self {
+        let is_killed = measurement.is_some_and(|measurement| measurement.killed_at_bytes.is_some());
+        Self { exit: if is_killed { Exit::Signal(SIGKILL) } else { self.exit }, measurement, ..self }
+    }
+}
+
 /// What all processes of an attempt used.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Measurement {
     pub(crate) cpu_ms: u64,
     pub(crate) run_ms: u64,
@@ -109,26 +147,8 @@ impl Measurement {
     }
 }
 
-impl ExitReport {
-    /// An exit report without any output.
-    pub(crate) fn without_output(exit: Exit, stopped: Option<StopCause>) -> Self {
-        Self { exit, stopped, output: Vec::new(), too_large: false, log: Vec::new(), masked: None, measurement: None }
-    }
-
-    /// Adds the measurement. A kill at the limit replaces the exit, because a parent may have seen its child die first.
-    pub(crate) fn measured(self, measurement: Option<Measurement>) -> Self {
-        let is_killed = measurement.is_some_and(|measurement| measurement.killed_at_bytes.is_some());
-        Self { exit: if is_killed { Exit::Signal(SIGKILL) } else { self.exit }, measurement, ..self }
-    }
-
-    /// The exit report of a program that was not started, with the reason.
-    pub(crate) fn not_started(reason: String, stopped: Option<StopCause>) -> Self {
-        Self::without_output(Exit::NotStarted(reason), stopped)
-    }
-}
-
-/// How a program ended.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+/// How a program ended. Variants may only be appended, and a forager reads one that it does not know as `Unknown`.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Exit {
     /// The program exited with this status.
     Code(i32),
@@ -137,30 +157,46 @@ pub(crate) enum Exit {
     /// The program was not started. The text is the reason, for the user.
     NotStarted(String),
     /// The exit was not observed, for example because the sentry or keeper died.
+    #[default]
     Unknown,
-    /// The attempt ran in a persistent worker. Needs keeper protocol level 5.
+    /// The attempt ran in a persistent worker.
     Worker(WorkerEnd),
-    /// The attempt never ran, because it got no slot within [`StartOptions::slot_wait`], its lease or before a stop. Needs
-    /// keeper protocol level 5.
+    /// The attempt never ran, because it got no slot within [`Start::slot_wait`], its lease or before a stop.
     NoSlot,
+    /// The keeper killed the program, because a resource that all programs share ran out.
+    Shortage(Shortage),
 }
 
 impl Exit {
     /// The exit status, or what a worker's reply has in its place.
     pub(crate) fn status(&self) -> Option<i32> {
         match self {
-            Self::Code(code) => Some(*code),
-            Self::Worker(end) => end.as_exit().status(),
-            Self::Signal(_) | Self::NotStarted(_) | Self::Unknown | Self::NoSlot => None,
+            Self::Code(status) | Self::Worker(WorkerEnd::Error { status, .. }) => Some(*status),
+            Self::Worker(WorkerEnd::Result) => Some(0),
+            Self::Worker(WorkerEnd::Unanswered(_))
+            | Self::Signal(_)
+            | Self::NotStarted(_)
+            | Self::Unknown
+            | Self::NoSlot
+            | Self::Shortage(_) => None,
         }
     }
+}
 
-    /// The closest exit that exists below keeper protocol level 5.
-    pub(crate) fn for_older_forager(self) -> Self {
-        match self {
-            Self::Worker(end) => end.as_exit(),
-            Self::NoSlot => Self::Unknown,
-            Self::Code(_) | Self::Signal(_) | Self::NotStarted(_) | Self::Unknown => self,
-        }
-    }
+/// The resource that ran out, and how much of it the killed program used. It displays as the attempt's failure message.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
+pub(crate) enum Shortage {
+    /// All programs together exceed `budget` bytes.
+    #[error(
+        "out of memory: killed while using {}MiB, because the forager's programs together exceeded {}MiB",
+        used.div_ceil(1 << 20),
+        budget.div_ceil(1 << 20)
+    )]
+    Memory { used: u64, budget: u64 },
+    /// The disk of the data directory is full.
+    #[error(
+        "out of disk space: killed because the forager's disk is full (written: {}MiB, files: {files})",
+        bytes.div_ceil(1 << 20)
+    )]
+    Disk { bytes: u64, files: u64 },
 }

@@ -1,12 +1,9 @@
-//! How an attempt is passed to a persistent worker, and how it ended there. These types are part of the keeper protocol,
-//! so their encoding must not change.
+//! How an attempt is passed to a persistent worker, and how it ended there.
 
 use std::path::PathBuf;
 
 use antfarm_model::{FilePattern, Name};
 use serde::{Deserialize, Serialize};
-
-use crate::attempt::{Exit, SIGKILL};
 
 /// What a persistent attempt adds to its `Start`, whose command and environment are those of the worker.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -25,14 +22,14 @@ pub(crate) struct WorkerCall {
 }
 
 /// The bundle that a new worker receives.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct WorkerBundle {
     pub(crate) digest: [u8; 32],
     /// The file with the bundle's archive, which exists until the attempt has ended.
     pub(crate) archive: PathBuf,
 }
 
-/// The bounds on a keeper's workers.
+/// The bounds on a keeper's workers. Released keepers decode this type, so its fields must not change.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct WorkerLimits {
     /// The maximum number of workers.
@@ -44,25 +41,13 @@ pub(crate) struct WorkerLimits {
     pub(crate) named: Vec<(Name, u64)>,
 }
 
-/// How an attempt ended in its worker.
+/// How an attempt ended in its worker. This is sent to the forager, so variants may only be appended.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum WorkerEnd {
     /// The worker replied with a result, which is the report's output.
     Result,
     /// The worker replied with an error.
     Error { message: String, status: i32, retry: bool },
-    /// The worker read the request, but sent no valid reply, or the keeper killed a program of any kind in a shortage.
-    /// The text is the cause, for the user.
+    /// The worker read the request, but sent no valid reply. The text is the cause, for the user.
     Unanswered(String),
-}
-
-impl WorkerEnd {
-    /// The exit of an ordinary program that has the same kind of outcome.
-    pub(crate) fn as_exit(&self) -> Exit {
-        match self {
-            Self::Result => Exit::Code(0),
-            Self::Error { status, .. } => Exit::Code(*status),
-            Self::Unanswered(_) => Exit::Signal(SIGKILL),
-        }
-    }
 }

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use antfarm_model::{EffectClass, OutputFormat, PERMANENT_FAILURE};
 
-use crate::attempt::{ExitRules, Start, StartOptions, WorkerCall};
+use crate::attempt::{ExitRules, Start, WorkerCall};
 use crate::config::{SecretError, read_secret};
 use crate::executor::arguments::{ArgumentError, ShellCall, ShellWorkerCall, fill};
 use crate::executor::{Job, Program};
@@ -26,11 +26,7 @@ pub(crate) enum PrepareError {
 }
 
 /// Builds the keeper's start request. Secrets are read for each attempt, so that a changed file takes effect.
-pub(crate) fn prepare(
-    program: &Program,
-    job: &Job,
-    result_bytes: usize,
-) -> Result<(Start, StartOptions), PrepareError> {
+pub(crate) fn prepare(program: &Program, job: &Job, result_bytes: usize) -> Result<Start, PrepareError> {
     let Job { assign, mark, .. } = job;
     let json = assign.work.args.as_str();
     let is_persistent = program.is_persistent(json);
@@ -38,10 +34,12 @@ pub(crate) fn prepare(
         attempt: assign.attempt,
         mark: *mark,
         guarded: assign.work.effects == EffectClass::Guarded,
-        command: Vec::new(),
-        environment: Vec::new(),
-        input: String::new(),
+        grace: job.grace,
         output_bytes: result_bytes as u64,
+        allocation: job.allocation.clone(),
+        slot_wait: job.slot_wait,
+        reports_start: job.has_rate,
+        ..Start::default()
     };
     // A worker has a mark of its own, which the processes of its attempts inherit.
     if !is_persistent {
@@ -50,7 +48,7 @@ pub(crate) fn prepare(
     }
     // Make the path absolute, because the keeper may have been started in another directory.
     let absolute = |cwd: &PathBuf| std::path::absolute(cwd).unwrap_or_else(|_| cwd.clone());
-    let mut options = match program {
+    match program {
         Program::Configured { command, options } => {
             start.command = command.iter().cloned().chain(fill(&options.argv, json)?).collect();
             start.environment.extend(options.env.clone());
@@ -59,26 +57,23 @@ pub(crate) fn prepare(
                 start.environment.push((name.clone(), read_secret(name, file)?));
             }
             let no_retry_exit_codes = options.no_retry_exit_codes.clone();
-            StartOptions {
-                cwd: options.cwd.as_ref().map(absolute),
-                secret_variables: options.secret_env.keys().cloned().collect(),
-                rules: ExitRules { output: options.output, no_retry_exit_codes, is_shell: false },
-                on_masked: options.on_masked,
-                ..StartOptions::default()
-            }
+            start.rules = ExitRules { output: options.output, no_retry_exit_codes, is_shell: false };
+            start.secret_variables = options.secret_env.keys().cloned().collect();
+            start.on_masked = options.on_masked;
+            start.cwd = options.cwd.as_ref().map(absolute);
         }
         Program::Shell { cwd, install_dir } => {
             let output = prepare_shell(&mut start, json)?;
             start
                 .environment
                 .extend(install_dir.iter().map(|dir| (INSTALL_VARIABLE.to_owned(), dir.display().to_string())));
-            let rules = ExitRules { output, no_retry_exit_codes: Vec::new(), is_shell: true };
-            StartOptions { cwd: cwd.as_ref().map(absolute), rules, ..StartOptions::default() }
+            start.rules = ExitRules { output, no_retry_exit_codes: Vec::new(), is_shell: true };
+            start.cwd = cwd.as_ref().map(absolute);
         }
-    };
+    }
     if is_persistent {
-        options.cwd.take_if(|_| job.bundle.is_some());
-        options.worker = Some(Box::new(WorkerCall {
+        start.cwd.take_if(|_| job.bundle.is_some());
+        start.worker = Some(Box::new(WorkerCall {
             tool: matches!(program, Program::Configured { .. }).then(|| assign.work.tool.clone()),
             bundle: job.bundle.clone(),
             variables: environment(job),
@@ -89,12 +84,9 @@ pub(crate) fn prepare(
         }));
     } else if let Some(directory) = &job.directory {
         start.environment.extend(directory.to_str().map(|path| ("PWD".to_owned(), path.to_owned())));
-        options.cwd = Some(directory.clone());
+        start.cwd = Some(directory.clone());
     }
-    options.slot_wait = job.slot_wait;
-    options.has_rate = job.has_rate;
-    options.allocation.clone_from(&job.allocation);
-    Ok((start, options))
+    Ok(start)
 }
 
 /// Sets the command and the arguments of a node with `run`, and returns the format of its result.

@@ -45,18 +45,18 @@ impl Program {
         }
     }
 
-    /// Whether a keeper with this protocol level can run the program. `argv`, `env` and `allow_files` work at any
-    /// level, because the forager handles them.
-    fn is_supported_by(&self, keeper: KeeperLevel) -> bool {
-        let Self::Configured { options, .. } = self else { return keeper.supports_options(OnMasked::Warn) };
-        if options.persistent {
-            return keeper.supports_workers();
+    /// The lowest level of a keeper that can run the program. `argv`, `env` and `allow_files` work at any level,
+    /// because the forager handles them.
+    fn keeper_level(&self) -> KeeperLevel {
+        let Self::Configured { options, .. } = self else { return KeeperLevel::Options };
+        if options.persistent || options.on_masked != OnMasked::Warn {
+            return KeeperLevel::Workers;
         }
         let mut rest = options.clone();
         rest.argv.clear();
         rest.env.clear();
         rest.allow_files = false;
-        rest == ProgramOptions::default() || keeper.supports_options(options.on_masked)
+        if rest == ProgramOptions::default() { KeeperLevel::Plain } else { KeeperLevel::Options }
     }
 }
 
@@ -82,7 +82,7 @@ impl Tools {
             .allow_shell
             .then(|| (Manifest::shell().name, Program::Shell { cwd: options.shell_cwd.clone(), install_dir }));
         let programs = configured.chain(shell).filter_map(|(name, program)| {
-            if !program.is_supported_by(keeper) {
+            if program.keeper_level() > keeper {
                 tracing::warn!(tool = %name, "the keeper is too old for this tool; restart the forager while idle to offer it");
                 return None;
             }
@@ -126,10 +126,23 @@ mod tests {
         let text = "name = 'f'\ndata_dir = 'd'\nqueens = ['q:1']\nbuiltin_tools = false\n\
                     [tools.t]\ncommand = ['a']\npersistent = true";
         let (config, options) = ForagerConfig::parse_with_options(text).expect("it is valid");
-        for (level, is_offered) in [("1", false), ("2", false), ("4", false), ("5", true)] {
-            let keeper = KeeperLevel::negotiate(Some(level));
+        for (level, is_offered) in [(1, false), (2, false), (4, false), (5, true)] {
+            let keeper = KeeperLevel::at_most(level);
             assert_eq!(Tools::of(&config, &options, None, keeper).names().len(), usize::from(is_offered));
             assert_eq!(keeper.protocol_level() >= ProtocolLevel::V3, is_offered, "persistent nodes need level 3");
         }
+    }
+
+    #[test]
+    fn tool_options_require_keeper_level_2_and_failing_on_a_masked_result_requires_level_5() {
+        let level = |keys: &str| {
+            let text = format!("name = 'f'\ndata_dir = 'd'\nqueens = ['q:1']\n[tools.t]\ncommand = ['a']\n{keys}");
+            let (_, mut options) = ForagerConfig::parse_with_options(&text).expect("it is valid");
+            let options = options.programs.pop_first().map(|(_, options)| options).unwrap_or_default();
+            Program::Configured { command: Vec::new(), options }.keeper_level()
+        };
+        assert_eq!(level("env = { A = 'b' }"), KeeperLevel::Plain);
+        assert_eq!(level("cwd = '/w'"), KeeperLevel::Options);
+        assert_eq!(level("secret_env = { A = '/s' }\non_masked = 'fail'"), KeeperLevel::Workers);
     }
 }

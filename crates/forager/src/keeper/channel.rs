@@ -3,12 +3,13 @@
 use std::collections::VecDeque;
 
 use antfarm_env::{ByteStream, Env};
-use serde::Serialize;
-use serde::de::DeserializeOwned;
 use tokio::io::{AsyncWriteExt, BufReader};
 use tokio::sync::mpsc;
 
-use crate::keeper::frame::{FrameError, encode, read};
+use crate::keeper::codec::{self, EventDecoder, Received, RequestError};
+use crate::keeper::frame::{FrameError, read};
+use crate::keeper::protocol::{KeeperEvent, KeeperRequest};
+use crate::keeper_level::KeeperLevel;
 
 /// The capacity of the queue of received messages.
 const INCOMING_CAPACITY: usize = 64;
@@ -29,8 +30,39 @@ pub(super) struct Channel<In> {
     outbox: VecDeque<Vec<u8>>,
 }
 
-impl<In: DeserializeOwned + Send + 'static> Channel<In> {
-    pub(super) fn open(env: &Env, stream: impl ByteStream) -> Self {
+/// The forager's end.
+impl Channel<KeeperEvent> {
+    pub(super) fn to_keeper(env: &Env, stream: impl ByteStream) -> Self {
+        let mut decoder = EventDecoder::default();
+        Self::open(env, stream, move |message| decoder.decode(message))
+    }
+
+    /// Queues a request to a keeper of this level. It is sent while `next` is being polled.
+    pub(super) fn send(&mut self, request: KeeperRequest, level: KeeperLevel) -> Result<(), RequestError> {
+        codec::encode_request(request, level).map(|frames| self.outbox.push_back(frames))
+    }
+}
+
+/// The keeper's end.
+impl Channel<Received> {
+    pub(super) fn to_forager(env: &Env, stream: impl ByteStream) -> Self {
+        Self::open(env, stream, |message| codec::decode_request(message).map(Some))
+    }
+
+    /// Queues an event for a forager of this level. It is sent while `next` is being polled.
+    pub(super) fn send(&mut self, event: KeeperEvent, level: KeeperLevel) {
+        let frames = codec::encode_event(event, level).expect("outputs and logs are bounded below the frame limit");
+        self.outbox.push_back(frames);
+    }
+}
+
+impl<In: Send + 'static> Channel<In> {
+    /// `decode` returns `None` for a frame that does not complete a message.
+    fn open(
+        env: &Env,
+        stream: impl ByteStream,
+        mut decode: impl FnMut(&[u8]) -> Result<Option<In>, FrameError> + Send + 'static,
+    ) -> Self {
         let (read_half, mut write_half) = tokio::io::split(stream);
         let mut read_half = BufReader::with_capacity(READ_BYTES, read_half);
         let (arrived, incoming) = mpsc::channel(INCOMING_CAPACITY);
@@ -38,11 +70,12 @@ impl<In: DeserializeOwned + Send + 'static> Channel<In> {
         env.spawn(async move {
             loop {
                 let message = tokio::select! {
-                    message = read(&mut read_half) => message,
+                    message = read(&mut read_half, &mut decode) => message,
                     () = arrived.closed() => return,
                 };
                 match message {
-                    Ok(Some(message)) => {
+                    Ok(Some(None)) => {}
+                    Ok(Some(Some(message))) => {
                         if arrived.send(message).await.is_err() {
                             return;
                         }
@@ -69,12 +102,6 @@ impl<In: DeserializeOwned + Send + 'static> Channel<In> {
             }
         });
         Self { incoming, outgoing, outbox: VecDeque::new() }
-    }
-
-    /// Queues a message. It is sent while `next` is being polled.
-    pub(super) fn send(&mut self, message: &impl Serialize) -> Result<(), FrameError> {
-        self.outbox.push_back(encode(message)?);
-        Ok(())
     }
 
     /// Receives the next message, and sends queued ones meanwhile. Returns `None` when the connection has closed.

@@ -2,7 +2,6 @@
 
 mod connection;
 mod guarded;
-mod start_request;
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -17,16 +16,15 @@ use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::{Interval, MissedTickBehavior, interval};
 
 use crate::attempt::{
-    AttemptEvent, AttemptEvents, Exit, ExitReport, ExitRules, Log, LogRequest, Measurement, ResultLimit, Slice, Start,
-    StartOptions, StopCause, WorkerLimits, interpret_exit,
+    AttemptEvent, AttemptEvents, Ended, Exit, ExitRules, LogRequest, Measurement, ResultLimit, Slice, Start, StopCause,
+    WorkerLimits, interpret_exit,
 };
 use crate::cgroup::AttemptGroup;
 use crate::keeper::protocol::{InventoryEntry, KeeperEvent, KeeperRequest};
 use crate::keeper::{Deadlines, KeeperError, KeeperKind};
-use crate::process::{Leftover, ProcessMark};
+use crate::process::Leftover;
 
 pub(crate) use connection::{Connection, find, start};
-use start_request::start_request;
 
 /// The capacity of the queue of requests to the keeper. Each attempt queues at most one start, two stops and one
 /// `forget`, and at most `MAX_ATTEMPTS` attempts have such requests pending.
@@ -82,8 +80,8 @@ pub(crate) struct KeeperClient {
 
 /// A request to the client's task. It does not derive `Debug`, because a start request holds secrets.
 enum Command {
-    Start(Box<(Start, StartOptions)>, Span),
-    Send(Box<KeeperRequest>),
+    Start(Box<Start>),
+    Send(KeeperRequest),
     Log { attempt: AttemptRef, request: LogRequest },
     Shutdown(oneshot::Sender<()>),
     Detach(oneshot::Sender<()>),
@@ -98,14 +96,8 @@ impl KeeperClient {
         let (reports, workers) = watch::channel(None);
         let mut pings = interval(PING_INTERVAL);
         pings.set_missed_tick_behavior(MissedTickBehavior::Delay);
-        let mut programs = BTreeMap::new();
-        if let Some(Connection { inventory, .. }) = &found {
-            for &InventoryEntry { attempt, mark, guarded, program: process, .. } in &inventory.attempts {
-                let grace = inventory.graces.get(&attempt).copied().unwrap_or_default();
-                let rules = inventory.rules.get(&attempt).cloned().unwrap_or_default();
-                programs.insert(attempt, Program { mark, guarded, grace, process, rules });
-            }
-        }
+        let entries = found.iter().flat_map(|found| &found.inventory.attempts);
+        let programs = entries.map(|entry| (entry.attempt, entry.clone())).collect();
         let client = Client {
             programs,
             connection: found,
@@ -114,8 +106,6 @@ impl KeeperClient {
             sent_lease: None,
             log_reads: BTreeMap::new(),
             next_log_read: 0,
-            log_start: Log::default(),
-            measurement: None,
             workers: reports,
             pings,
             unanswered_pings: 0,
@@ -131,19 +121,19 @@ impl KeeperClient {
     }
 
     /// Starts a program. An `AttemptEvent::Ended` always follows, even if the start fails.
-    pub(crate) fn start(&self, start: Start, options: StartOptions, grace: Span) {
-        self.submit(Command::Start(Box::new((start, options)), grace));
+    pub(crate) fn start(&self, start: Start) {
+        self.submit(Command::Start(Box::new(start)));
     }
 
     /// Stops a program.
     pub(crate) fn stop(&self, attempt: AttemptRef, grace: Duration, cause: StopCause) {
         let grace_ms = u64::try_from(grace.as_millis()).unwrap_or(u64::MAX);
-        self.submit(Command::Send(Box::new(KeeperRequest::Stop { attempt, grace_ms, cause })));
+        self.submit(Command::Send(KeeperRequest::Stop { attempt, grace_ms, cause }));
     }
 
     /// Lets the keeper discard these attempts, whose outcomes are in the journal.
     pub(crate) fn forget(&self, attempts: Vec<AttemptRef>) {
-        self.submit(Command::Send(Box::new(KeeperRequest::Forget { attempts })));
+        self.submit(Command::Send(KeeperRequest::Forget { attempts }));
     }
 
     /// Requests a program's log. The reply arrives as an `AttemptEvent::LiveLog`.
@@ -182,16 +172,6 @@ impl KeeperClient {
     }
 }
 
-/// A program that runs under the keeper.
-struct Program {
-    mark: u64,
-    guarded: bool,
-    /// The disconnect grace: how long the program may outlive the lease.
-    grace: Span,
-    process: Option<ProcessMark>,
-    rules: ExitRules,
-}
-
 struct Client {
     context: Context,
     commands: mpsc::Receiver<Command>,
@@ -199,14 +179,11 @@ struct Client {
     /// The lease that was last sent to the keeper.
     sent_lease: Option<Deadlines>,
     connection: Option<Connection>,
-    programs: BTreeMap<AttemptRef, Program>,
+    /// The programs that run under the keeper.
+    programs: BTreeMap<AttemptRef, InventoryEntry>,
     /// The pending log requests, by their number in the keeper protocol.
     log_reads: BTreeMap<u64, (AttemptRef, LogRequest)>,
     next_log_read: u64,
-    /// The beginning of a long log, buffered until the exit report with the rest of the log arrives.
-    log_start: Log,
-    /// The measurement for the next exit report.
-    measurement: Option<Measurement>,
     workers: watch::Sender<Option<WorkerReport>>,
     pings: Interval,
     unanswered_pings: u32,
@@ -226,8 +203,8 @@ impl Client {
         loop {
             match self.next().await {
                 Input::Command(None) => return,
-                Input::Command(Some(Command::Start(start, grace))) => self.start(*start, grace).await,
-                Input::Command(Some(Command::Send(request))) => self.send(&request),
+                Input::Command(Some(Command::Start(start))) => self.start(start).await,
+                Input::Command(Some(Command::Send(request))) => self.send(request),
                 Input::Command(Some(Command::Log { attempt, request })) => self.read_log(attempt, request).await,
                 Input::Command(Some(Command::Shutdown(done))) => {
                     self.shut_down().await;
@@ -268,13 +245,13 @@ impl Client {
         let number = self.next_log_read;
         self.next_log_read += 1;
         self.log_reads.insert(number, (attempt, request));
-        self.send(&match request.offset {
+        self.send(match request.offset {
             Some(offset) => KeeperRequest::ReadLog { request: number, attempt, offset },
             None => KeeperRequest::Log { request: number, attempt },
         });
     }
 
-    async fn start(&mut self, (start, options): (Start, StartOptions), grace: Span) {
+    async fn start(&mut self, start: Box<Start>) {
         let attempt = start.attempt;
         if self.connection.is_none() {
             match connection::start(&self.context).await {
@@ -286,59 +263,48 @@ impl Client {
             }
         }
         self.send_lease();
-        let rules = options.rules.clone();
-        let program = Program { mark: start.mark, grace, guarded: start.guarded, process: None, rules };
+        let entry = InventoryEntry::of(&start);
         let Some(connection) = &mut self.connection else { return };
-        let request = match start_request(start, options, grace, connection.inventory.level) {
-            Ok(request) => request,
-            Err(feature) => return self.not_started(attempt, format!("the keeper is too old for {feature}")).await,
-        };
-        if let Err(error) = connection.channel.send(&request) {
-            let reason = format!("cannot send the arguments and environment to the keeper: {error}");
-            return self.not_started(attempt, reason).await;
+        match connection.channel.send(KeeperRequest::Start(start), connection.inventory.level) {
+            Ok(()) => drop(self.programs.insert(attempt, entry)),
+            Err(error) => self.not_started(attempt, error.to_string()).await,
         }
-        self.programs.insert(attempt, program);
     }
 
     async fn not_started(&mut self, attempt: AttemptRef, reason: String) {
-        self.ended(attempt, &ExitReport::not_started(reason, None), &ExitRules::default()).await;
+        self.ended(attempt, Ended::not_started(reason, None), &ExitRules::default()).await;
     }
 
     fn send_limits(&mut self) {
-        let Some(level) = self.connection.as_ref().map(|connection| connection.inventory.level) else { return };
-        if level.supports_workers() {
-            self.send(&KeeperRequest::WorkerLimits(self.context.worker_limits.clone()));
-        }
-        if level.watches_shared_resources() {
-            self.send(&KeeperRequest::MemoryBudget(self.context.memory_budget));
-        }
+        self.send(KeeperRequest::WorkerLimits(self.context.worker_limits.clone()));
+        self.send(KeeperRequest::MemoryBudget(self.context.memory_budget));
     }
 
     fn send_lease(&mut self) {
         let lease = *self.lease.borrow_and_update();
         if self.connection.is_some() && self.sent_lease.replace(lease) != Some(lease) {
-            self.send(&KeeperRequest::Lease(lease));
+            self.send(KeeperRequest::Lease(lease));
         }
     }
 
-    fn send(&mut self, request: &KeeperRequest) {
+    fn send(&mut self, request: KeeperRequest) {
         if let Some(connection) = &mut self.connection {
-            connection.channel.send(request).expect("only a start request can exceed the frame limit");
+            connection.channel.send(request, connection.inventory.level).expect("only a start can be refused");
         }
     }
 
     async fn handle_event(&mut self, event: KeeperEvent) {
         self.unanswered_pings = 0;
         match event {
-            KeeperEvent::Started { attempt, program: process } => {
-                if let Some(program) = self.programs.get_mut(&attempt) {
-                    program.process = Some(process);
+            KeeperEvent::Started { attempt, program } => {
+                if let Some(entry) = self.programs.get_mut(&attempt) {
+                    entry.program = Some(program);
                 }
-                self.emit(attempt, AttemptEvent::Process(process)).await;
+                self.emit(attempt, AttemptEvent::Process(program)).await;
             }
-            KeeperEvent::Ended { attempt, ended } => self.program_ended(attempt, ended).await,
-            KeeperEvent::EndedMasked { attempt, ended, on_masked } => {
-                self.program_ended(attempt, ExitReport { masked: Some(on_masked), ..ended }).await;
+            KeeperEvent::Ended { attempt, ended } => {
+                let rules = self.programs.remove(&attempt).map(|entry| entry.rules).unwrap_or_default();
+                self.ended(attempt, ended, &rules).await;
             }
             KeeperEvent::Log { request, text } => {
                 self.reply(request, text.map(|bytes| Slice { start: 0, total: bytes.len() as u64, bytes })).await;
@@ -347,30 +313,15 @@ impl Client {
             KeeperEvent::LogCheckpoint { attempt, log } => {
                 self.emit(attempt, AttemptEvent::Checkpoint(log)).await;
             }
-            KeeperEvent::LogStart(log) => self.log_start = log,
-            KeeperEvent::Measured(measurement) => self.measurement = Some(measurement),
             KeeperEvent::Workers(report) => self.workers.send_modify(|latest| *latest = Some(report)),
-            KeeperEvent::Pong
-            | KeeperEvent::Allocated { .. }
-            | KeeperEvent::Rules { .. }
-            | KeeperEvent::Level(_)
-            | KeeperEvent::Grace { .. }
-            | KeeperEvent::Holding(_)
-            | KeeperEvent::Attached { .. } => {}
+            KeeperEvent::Pong | KeeperEvent::Attached(_) => {}
         }
     }
 
-    async fn program_ended(&mut self, attempt: AttemptRef, ended: ExitReport) {
-        let ended = ended.measured(self.measurement.take());
-        let rules = self.programs.remove(&attempt).map(|program| program.rules).unwrap_or_default();
-        self.ended(attempt, &ended, &rules).await;
-    }
-
-    async fn ended(&mut self, attempt: AttemptRef, ended: &ExitReport, rules: &ExitRules) {
-        let mut log = std::mem::take(&mut self.log_start);
-        let end = interpret_exit(ended, rules, self.context.result_bytes.bytes(), &mut log);
-        let usage = ended.measurement.map(Measurement::usage);
-        self.emit(attempt, AttemptEvent::Ended { end, log, masked: ended.masked.is_some(), usage }).await;
+    async fn ended(&mut self, attempt: AttemptRef, ended: Ended, rules: &ExitRules) {
+        let (masked, usage) = (ended.masked.is_some(), ended.measurement.map(Measurement::usage));
+        let (end, log) = interpret_exit(ended, rules, self.context.result_bytes.bytes());
+        self.emit(attempt, AttemptEvent::Ended { end, log, masked, usage }).await;
     }
 
     /// Answers a pending log request.
@@ -391,7 +342,7 @@ impl Client {
             return self.handle_loss().await;
         }
         self.unanswered_pings += 1;
-        self.send(&KeeperRequest::Ping);
+        self.send(KeeperRequest::Ping);
     }
 
     /// Handles a dead or hung keeper. Kills it and all processes of its attempts, and only then reports those attempts
@@ -400,11 +351,10 @@ impl Client {
         if let Some(connection) = self.connection.take() {
             connection.kill().await;
         }
-        (self.log_start, self.measurement) = (Log::default(), None);
         self.workers.send_if_modified(|report| report.as_mut().map(std::mem::take).is_some());
         let programs = std::mem::take(&mut self.programs);
         tracing::warn!(programs = programs.len(), "the keeper exited; its attempts are interrupted");
-        let left = programs.values().map(|program| Leftover { mark: program.mark, program: program.process });
+        let left = programs.values().map(|entry| Leftover { mark: entry.mark, program: entry.program });
         let left: Vec<Leftover> = left.collect();
         while let Err(error) = self.context.kill_leftovers(&left).await {
             tracing::error!(%error, "interrupted attempts may still be running; retrying");
@@ -414,8 +364,8 @@ impl Client {
             self.emit(attempt, AttemptEvent::LiveLog { request, slice: None }).await;
         }
         for attempt in programs.into_keys() {
-            let ended = ExitReport::without_output(Exit::Unknown, Some(StopCause::Interrupted));
-            self.ended(attempt, &ended, &ExitRules::default()).await;
+            let ended = Ended::without_output(Exit::Unknown, Some(StopCause::Interrupted));
+            self.ended(attempt, ended, &ExitRules::default()).await;
         }
     }
 
@@ -423,7 +373,8 @@ impl Client {
     async fn enforce_lease(&mut self) {
         let Some(connection) = &self.connection else { return };
         let (lease, now) = (*self.lease.borrow(), self.context.env.boot_time());
-        let is_due = |program: &Program| program.guarded && lease.extended(program.grace.to_std()).kill_at <= now;
+        let is_due =
+            |program: &InventoryEntry| program.guarded && lease.extended(program.grace.to_std()).kill_at <= now;
         let guarded: BTreeMap<u64, Span> = self
             .programs
             .values()
@@ -444,7 +395,7 @@ impl Client {
         // A keeper also replies for an attempt that it does not have.
         let attempt = AttemptRef { graph: GraphNo(0), node: NodeNo(0), index: 0, fence: Fence(0) };
         let last = self.next_log_read;
-        self.send(&KeeperRequest::Log { request: last, attempt });
+        self.send(KeeperRequest::Log { request: last, attempt });
         let Some(connection) = &mut self.connection else { return };
         while let Some(event) = connection.channel.next().await
             && !matches!(event, KeeperEvent::Log { request, .. } if request == last)
@@ -453,7 +404,7 @@ impl Client {
 
     /// Sends the keeper a shutdown request, and waits for it to exit.
     async fn shut_down(&mut self) {
-        self.send(&KeeperRequest::Shutdown);
+        self.send(KeeperRequest::Shutdown);
         let Some(mut connection) = self.connection.take() else { return };
         let closed = async { while connection.channel.next().await.is_some() {} };
         if tokio::time::timeout(EXIT_TIMEOUT, closed).await.is_ok() {

@@ -1,4 +1,4 @@
-//! Frames between forager, keeper and sentry: `[length u32, little endian][version u8][bincode message]`.
+//! Frames between forager, keeper and sentry: `[length u32, little endian][version u8][message]`.
 
 use std::io::{self, Read};
 
@@ -6,8 +6,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use tokio::io::{AsyncRead, AsyncReadExt};
 
-/// The frame version. Messages change only by appending variants, because a forager may attach to a keeper of another
-/// release.
+/// The frame version, which is the same in all releases.
 const VERSION: u8 = 1;
 
 /// The maximum frame size, excluding the length prefix. It fits the largest arguments and environment.
@@ -17,6 +16,9 @@ const LENGTH_BYTES: usize = 4;
 
 /// The initial buffer size, which is enough for most frames.
 const INITIAL_BYTES: usize = 4 << 10;
+
+/// The initial capacity of a frame that is being built. The start of an ordinary program fits.
+const USUAL_BYTES: usize = 1 << 10;
 
 /// Why a frame cannot be read or written.
 #[derive(Debug, thiserror::Error)]
@@ -32,20 +34,28 @@ pub(crate) enum FrameError {
     Unknown,
 }
 
-/// Encodes a message as a frame.
+/// Encodes a message in bincode as a frame.
 pub(crate) fn encode(message: &impl Serialize) -> Result<Vec<u8>, FrameError> {
-    let body = antfarm_binary::encode(message);
-    let length = body.len() + 1;
-    let short = u32::try_from(length).ok().filter(|_| length <= MAX_BYTES).ok_or(FrameError::TooLong(length))?;
-    let mut frame = Vec::with_capacity(LENGTH_BYTES + length);
-    frame.extend_from_slice(&short.to_le_bytes());
+    build(|frame| frame.extend_from_slice(&antfarm_binary::encode(message)))
+}
+
+/// Returns a frame with the message that `write` appends.
+pub(crate) fn build(write: impl FnOnce(&mut Vec<u8>)) -> Result<Vec<u8>, FrameError> {
+    let mut frame = Vec::with_capacity(USUAL_BYTES);
+    frame.extend_from_slice(&[0; LENGTH_BYTES]);
     frame.push(VERSION);
-    frame.extend_from_slice(&body);
+    write(&mut frame);
+    let length = frame.len() - LENGTH_BYTES;
+    let short = u32::try_from(length).ok().filter(|_| length <= MAX_BYTES).ok_or(FrameError::TooLong(length))?;
+    frame[..LENGTH_BYTES].copy_from_slice(&short.to_le_bytes());
     Ok(frame)
 }
 
-/// Reads one frame. Returns `None` if the peer closed the connection between frames.
-pub(crate) async fn read<T: DeserializeOwned>(stream: &mut (impl AsyncRead + Unpin)) -> Result<Option<T>, FrameError> {
+/// Reads one frame, and passes its message to `decode`. Returns `None` if the peer closed the connection between frames.
+pub(crate) async fn read<T>(
+    stream: &mut (impl AsyncRead + Unpin),
+    decode: impl FnOnce(&[u8]) -> Result<T, FrameError>,
+) -> Result<Option<T>, FrameError> {
     let mut length = [0; LENGTH_BYTES];
     match stream.read_exact(&mut length).await {
         Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => return Ok(None),
@@ -58,7 +68,7 @@ pub(crate) async fn read<T: DeserializeOwned>(stream: &mut (impl AsyncRead + Unp
     if body.len() < length {
         return Err(FrameError::Io(io::ErrorKind::UnexpectedEof.into()));
     }
-    decode(&body).map(Some)
+    decode(message_of(&body)?).map(Some)
 }
 
 /// Buffers partial frames for a reader that must not block.
@@ -79,7 +89,7 @@ impl FrameBuffer {
         let Some((length, rest)) = self.0.split_first_chunk::<LENGTH_BYTES>() else { return Ok(None) };
         let length = length_of(*length)?;
         let Some(body) = rest.get(..length) else { return Ok(None) };
-        let message = decode(body)?;
+        let message = decode(message_of(body)?)?;
         self.0.drain(..LENGTH_BYTES + length);
         self.0.shrink_to(2 * INITIAL_BYTES); // otherwise large arguments would stay allocated for the life of a sentry
         Ok(Some(message))
@@ -91,8 +101,12 @@ fn length_of(length: [u8; LENGTH_BYTES]) -> Result<usize, FrameError> {
     if length > MAX_BYTES { Err(FrameError::TooLong(length)) } else { Ok(length) }
 }
 
-fn decode<T: DeserializeOwned>(body: &[u8]) -> Result<T, FrameError> {
-    let Some((&VERSION, message)) = body.split_first() else { return Err(FrameError::Unknown) };
+fn message_of(body: &[u8]) -> Result<&[u8], FrameError> {
+    body.strip_prefix(&[VERSION]).ok_or(FrameError::Unknown)
+}
+
+/// Decodes a message in bincode.
+pub(crate) fn decode<T: DeserializeOwned>(message: &[u8]) -> Result<T, FrameError> {
     antfarm_binary::decode(message).ok_or(FrameError::Unknown)
 }
 

@@ -19,15 +19,14 @@ use antfarm_env::SystemClocks;
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::process::{Pid, PidfdFlags, Signal, getpid, kill_process_group, pidfd_open, set_child_subreaper, setsid};
 
-use crate::attempt::Exit;
+use crate::attempt::{Ended, Start, StopCause};
 use crate::cgroup::{self, AttemptGroup};
 use crate::keeper::descriptors::Control;
 use crate::keeper::frame::{FrameBuffer, encode};
-use crate::keeper::protocol::{SentryEvent, SentryRequest};
+use crate::keeper::protocol::{Launch, SentryEvent, SentryRequest};
 use crate::keeper::{Deadlines, Suspension};
 use crate::process::{Backoff, ProcessMark, kill_descendants, open_files};
 use oom::OomScore;
-use program::Program;
 use reap::Children;
 use spawner::Spawner;
 use timer::Timer;
@@ -55,21 +54,23 @@ pub fn run_sentry() -> io::Result<()> {
     let oom_score = OomScore::open();
     let mut spawner = Spawner::new()?;
     // The loop ends when the keeper exits or closes the connection.
-    while let Some((program, guarded, deadlines)) = next(&mut control, &mut frames, &mut spawner)? {
+    while let Some(Launch { start, dir, group, deadlines }) = next(&mut control, &mut frames, &mut spawner)? {
+        let pipes = control.descriptors().ok_or(io::ErrorKind::InvalidData)?;
+        let Start { guarded, reports_start, .. } = *start;
         // A program starts in its parent's cgroup, so the sentry enters the attempt's group for the start.
-        let (group, reports_start) = (program.group.clone(), program.reports_start);
         let home = group.as_ref().map(AttemptGroup::enter).transpose().map_err(|error| error.to_string());
         let began = SystemClocks::boot_time();
         let stopped = began >= deadlines.stop_at;
         let started = if stopped {
             Err("the lease expired before the program started".to_owned())
         } else {
-            home.clone().and(setup.clone()).and_then(|()| oom_score.raised(|| program.spawn(&spawner)))
+            let spawn = || program::spawn(*start, &dir, pipes, &spawner);
+            home.clone().and(setup.clone()).and_then(|()| oom_score.raised(spawn))
         };
         if let Ok(Some(home)) = home {
             cgroup::enter(&home)?;
         }
-        let report = match started {
+        let ended = match started {
             Ok(program) => {
                 let (control, frames, timer) = (&mut control, &mut frames, &timer);
                 let suspension = Suspension::since(SystemClocks::boot_time(), SystemClocks::monotonic());
@@ -90,9 +91,9 @@ pub fn run_sentry() -> io::Result<()> {
                 }
                 supervisor.run(group.as_ref(), began)
             }
-            Err(message) => SentryEvent::Ended { exit: Exit::NotStarted(message), stopped },
+            Err(message) => Ended::not_started(message, stopped.then_some(StopCause::Interrupted)),
         };
-        send(&mut control, &report)?;
+        send(&mut control, &SentryEvent::Ended(ended))?;
     }
     Ok(())
 }
@@ -105,24 +106,12 @@ fn become_subreaper() -> Result<(), String> {
     set_child_subreaper(Some(getpid())).map_err(|error| format!("the sentry cannot become a child subreaper: {error}"))
 }
 
-/// Reads the next start request, and returns the program, whether it is guarded, and its deadlines. Late deadline
-/// updates for the previous program are ignored.
-fn next(
-    control: &mut Control,
-    frames: &mut FrameBuffer,
-    spawner: &mut Spawner,
-) -> io::Result<Option<(Program, bool, Deadlines)>> {
-    let (mut group, mut reports_start) = (None, false);
+/// Reads the next start request. Late deadline updates for the previous program are ignored.
+fn next(control: &mut Control, frames: &mut FrameBuffer, spawner: &mut Spawner) -> io::Result<Option<Launch>> {
     loop {
         match frames.next().map_err(io::Error::other)? {
-            Some(SentryRequest::Start { command, environment, dir, input, guarded, deadlines }) => {
-                let pipes = control.descriptors().ok_or(io::ErrorKind::InvalidData)?;
-                let program = Program { command, environment, dir, input, pipes, group, reports_start };
-                return Ok(Some((program, guarded, deadlines)));
-            }
+            Some(SentryRequest::Start(launch)) => return Ok(Some(launch)),
             Some(SentryRequest::Deadlines(_)) => {}
-            Some(SentryRequest::Group(next)) => group = Some(next),
-            Some(SentryRequest::ReportStart) => reports_start = true,
             Some(SentryRequest::Environment(base)) => spawner.set_base_environment(base),
             None => {
                 // A blocking read would also wake up when the keeper reads the last report.
@@ -158,7 +147,7 @@ struct Supervisor<'a> {
 impl Supervisor<'_> {
     /// Waits for the program to exit, or kills it at its deadline. Then kills and reaps all its descendants.
     /// It returns no error, because that would leave the program unsupervised.
-    fn run(mut self, group: Option<&AttemptGroup>, began: Duration) -> SentryEvent {
+    fn run(mut self, group: Option<&AttemptGroup>, began: Duration) -> Ended {
         let mut children = Children::of(self.program);
         // Without a pidfd the sentry cannot wait for the program, so the program is killed at once.
         if let Ok(ended) = pidfd_open(self.program, PidfdFlags::empty()) {
@@ -178,8 +167,8 @@ impl Supervisor<'_> {
             let _ = kill_descendants(std::process::id()); // only `reap` ends this loop, so a failure is retried
             let _ = poll(&mut [], Some(&timespec(backoff.next()))); // a signal only shortens the sleep
         }
-        let usage = children.usage(SystemClocks::boot_time().saturating_sub(began));
-        SentryEvent::Reaped { exit: children.exit(), stopped: self.stopped, usage }
+        let measurement = Some(children.usage(SystemClocks::boot_time().saturating_sub(began)));
+        Ended { measurement, ..Ended::without_output(children.exit(), self.stopped.then_some(StopCause::Interrupted)) }
     }
 
     /// Waits until the program has exited, or its kill deadline has passed.
@@ -248,15 +237,7 @@ impl Supervisor<'_> {
                 Ok(Some(SentryRequest::Deadlines(deadlines))) => {
                     self.deadlines = if self.stopped { self.deadlines.earliest(deadlines) } else { deadlines }
                 }
-                Ok(
-                    Some(
-                        SentryRequest::Start { .. }
-                        | SentryRequest::Group(_)
-                        | SentryRequest::Environment(_)
-                        | SentryRequest::ReportStart,
-                    )
-                    | None,
-                ) => return,
+                Ok(Some(SentryRequest::Start(_) | SentryRequest::Environment(_)) | None) => return,
                 Err(_) => return self.deadlines = Deadlines::PAST,
             }
         }

@@ -22,14 +22,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use antfarm_env::Env;
-use antfarm_model::Span;
 use antfarm_protocol::{AttemptRef, MAX_ATTEMPTS};
 use futures_util::future::OptionFuture;
 use tokio::sync::mpsc;
 
-use crate::attempt::{Exit, ExitReport, ExitRules, Start, StartOptions, StopCause};
+use crate::attempt::{Ended, Exit, Start, StopCause};
 use crate::keeper::channel::Channel;
-use crate::keeper::protocol::{Environment, KeeperEvent, KeeperRequest, LEVEL_VARIABLE};
+use crate::keeper::codec::{Received, Refused};
+use crate::keeper::protocol::{Inventory, KeeperEvent, KeeperRequest};
 use crate::keeper::simulated::ProgramSimulator;
 use crate::keeper::{Deadlines, Suspension};
 use crate::keeper_level::KeeperLevel;
@@ -38,7 +38,7 @@ use attempt::{Attempt, restore_limits};
 use call::Call;
 use exit_batch::ExitBatch;
 use launcher::{Directory, Launcher};
-use listener::Listener;
+use listener::{Attach, Listener};
 use pool::{Action, Pool, Reported, Waiting};
 use slot_queue::SlotQueue;
 pub use startup::run_keeper;
@@ -82,7 +82,7 @@ struct Server {
     exit_batch: ExitBatch,
     reports: mpsc::Sender<(AttemptRef, Report)>,
     reports_in: mpsc::Receiver<(AttemptRef, Report)>,
-    forager: Option<Channel<KeeperRequest>>,
+    forager: Option<Channel<Received>>,
     /// The protocol level of the attached forager.
     level: KeeperLevel,
     suspension: Suspension,
@@ -93,8 +93,8 @@ struct Server {
 
 /// An input of the keeper's event loop.
 enum Input {
-    Attached(Channel<KeeperRequest>, Environment),
-    Request(Option<KeeperRequest>),
+    Attached(Attach),
+    Request(Option<Received>),
     Reported(AttemptRef, Report),
     Time,
 }
@@ -118,7 +118,7 @@ impl Server {
             reports,
             reports_in,
             forager: None,
-            level: KeeperLevel::FIRST,
+            level: KeeperLevel::Plain,
             idle_since: None,
             is_shutting_down: false,
         }
@@ -129,8 +129,9 @@ impl Server {
             let input = self.next(&mut listener).await;
             self.check_suspension();
             match input {
-                Input::Attached(forager, environment) => self.attach(forager, environment),
-                Input::Request(Some(request)) => self.handle_request(request),
+                Input::Attached(attach) => self.attach(attach),
+                Input::Request(Some(Ok(request))) => self.handle_request(request),
+                Input::Request(Some(Err(Refused { start, error }))) => self.start(start, Some(error.to_string())),
                 Input::Request(None) => self.forager = None,
                 Input::Reported(attempt, report) => self.report(attempt, report),
                 Input::Time => {}
@@ -149,7 +150,7 @@ impl Server {
         let timeout = self.exit_batch.due_in(self.env.monotonic()).map_or(interval, |due_in| due_in.min(interval));
         let request = OptionFuture::from(self.forager.as_mut().map(Channel::next));
         tokio::select! {
-            Some((forager, environment)) = listener.next() => Input::Attached(forager, environment),
+            Some(attach) = listener.next() => Input::Attached(attach),
             Some((attempt, report)) = self.reports_in.recv() => Input::Reported(attempt, report),
             Some(request) = request => Input::Request(request),
             () = tokio::time::sleep(timeout) => Input::Time,
@@ -187,34 +188,19 @@ impl Server {
 
     /// Replaces the attached forager, and sends all attempts to the new forager. The old forager's unread messages are
     /// discarded.
-    fn attach(&mut self, mut forager: Channel<KeeperRequest>, mut environment: Environment) {
-        let offer = environment.pop_if(|(name, _)| name.as_c_str() == LEVEL_VARIABLE);
-        let level = KeeperLevel::negotiate(offer.as_ref().and_then(|(_, value)| value.to_str().ok()));
-        if level.has_extended_inventory() {
-            send(&mut forager, &KeeperEvent::Level(level));
-            for (attempt, entry) in self.attempts.iter().filter(|(_, entry)| entry.grace > Span(0)) {
-                send(&mut forager, &KeeperEvent::Grace { attempt: *attempt, grace_ms: entry.grace.0 });
-            }
-            for (attempt, entry) in self.attempts.iter().filter(|(_, entry)| entry.rules != ExitRules::default()) {
-                send(&mut forager, &KeeperEvent::Rules { attempt: *attempt, rules: entry.rules.clone() });
-            }
-        }
-        for (attempt, entry) in self.attempts.iter().filter(|(_, entry)| entry.is_running()) {
-            if let Some(allocation) = entry.allocation.clone().filter(|_| level.supports_resources()) {
-                restore_limits(Some(&allocation), entry.mark);
-                send(&mut forager, &KeeperEvent::Allocated { attempt: *attempt, allocation });
-            }
+    fn attach(&mut self, Attach { mut forager, environment, level }: Attach) {
+        // An older forager has neither cgroups nor workers.
+        let is_older = level < KeeperLevel::Workers;
+        for Attempt { listed, .. } in self.attempts.values().filter(|_| !is_older) {
+            restore_limits(listed.allocation.as_deref(), listed.mark);
         }
         self.pool.restore_limits();
-        if self.launcher.set_environment(environment) || !level.supports_workers() {
+        if self.launcher.set_environment(environment) || is_older {
             self.pool.retire_all();
         }
-        let inventory =
-            self.attempts.iter().map(|(attempt, entry)| KeeperEvent::Holding(entry.inventory_entry(*attempt)));
-        let ended = self.attempts.iter().flat_map(|(attempt, entry)| entry.exit_events(*attempt, level));
-        for event in inventory.chain([KeeperEvent::Attached { lease: self.lease }]).chain(ended) {
-            send(&mut forager, &event);
-        }
+        let attempts = self.attempts.values().map(|entry| entry.listed.clone()).collect();
+        forager.send(KeeperEvent::Attached(Inventory { level, attempts, lease: self.lease }), level);
+        self.attempts.values().filter_map(Attempt::end_event).for_each(|event| forager.send(event, level));
         self.exit_batch.take();
         (self.forager, self.level, self.reported) = (Some(forager), level, Reported::default());
     }
@@ -223,26 +209,9 @@ impl Server {
         match request {
             KeeperRequest::Attach { .. } => {} // already attached
             KeeperRequest::Lease(lease) => self.set_lease(lease),
-            KeeperRequest::Start(start) => self.start(start, StartOptions::default(), Span(0)),
-            KeeperRequest::StartWithGrace { start, grace_ms } => {
-                self.start(start, StartOptions::default(), Span(grace_ms));
-            }
-            KeeperRequest::StartWithOptions { start, grace_ms, options } => self.start(start, options, Span(grace_ms)),
-            KeeperRequest::StartWithMasking { start, grace_ms, options, on_masked } => {
-                self.start(start, StartOptions { on_masked, ..options }, Span(grace_ms));
-            }
+            KeeperRequest::Start(start) => self.start(start, None),
             KeeperRequest::WorkerLimits(limits) => self.pool.set_limits(limits),
             KeeperRequest::MemoryBudget(bytes) => self.launcher.programs().set_memory_budget(bytes),
-            KeeperRequest::StartPersistent { start, grace_ms, options, on_masked, allocation, worker, has_rate } => {
-                let options = StartOptions { on_masked, allocation, worker: Some(worker), has_rate, ..options };
-                self.start(start, options, Span(grace_ms));
-            }
-            KeeperRequest::StartQueued { start, grace_ms, options, on_masked, worker, wait } => {
-                self.start(start, StartOptions { on_masked, worker, slot_wait: Some(wait), ..options }, Span(grace_ms));
-            }
-            KeeperRequest::StartLimited { start, grace_ms, options, on_masked, allocation, has_rate } => {
-                self.start(start, StartOptions { on_masked, allocation, has_rate, ..options }, Span(grace_ms));
-            }
             KeeperRequest::Stop { attempt, grace_ms, cause } => {
                 let deadlines = Deadlines::within(Duration::from_millis(grace_ms), self.env.boot_time());
                 if let Some(entry) = self.attempts.get(&attempt) {
@@ -262,14 +231,14 @@ impl Server {
             }
             KeeperRequest::Log { request, attempt } => {
                 let text = self.attempts.get(&attempt).map(|entry| entry.log.borrow().end());
-                self.send(&KeeperEvent::Log { request, text });
+                self.send(KeeperEvent::Log { request, text });
             }
             KeeperRequest::ReadLog { request, attempt, offset } => {
                 let slice = self.attempts.get(&attempt).map(|entry| entry.log.borrow().slice(Some(offset)));
-                self.send(&KeeperEvent::LogSlice { request, slice });
+                self.send(KeeperEvent::LogSlice { request, slice });
             }
             KeeperRequest::Ping => {
-                self.send(&KeeperEvent::Pong);
+                self.send(KeeperEvent::Pong);
                 self.send_checkpoints();
             }
             KeeperRequest::Shutdown => self.is_shutting_down = true,
@@ -282,21 +251,21 @@ impl Server {
         self.pool.set_lease(lease, self.env.boot_time());
     }
 
-    fn start(&mut self, start: Start, options: StartOptions, grace: Span) {
+    /// Records an attempt, and runs or queues it. With a `refusal`, it ends as not started for that reason.
+    fn start(&mut self, start: Box<Start>, refusal: Option<String>) {
         let attempt = start.attempt;
         if self.attempts.contains_key(&attempt) {
             return;
         }
-        let entry = Attempt::new(&start, &options, grace, self.lease, self.env.monotonic());
-        self.attempts.insert(attempt, entry);
+        self.attempts.insert(attempt, Attempt::new(&start, self.lease, self.env.monotonic()));
         self.open += 1;
-        if self.attempts.len() > MAX_ATTEMPTS {
-            let reason = "the keeper holds too many attempts".to_owned();
-            return self.report(attempt, Report::Ended(ExitReport::not_started(reason, None)));
+        let excess = (self.attempts.len() > MAX_ATTEMPTS).then(|| "the keeper holds too many attempts".to_owned());
+        if let Some(reason) = refusal.or(excess) {
+            return self.ended(attempt, Ended::not_started(reason, None));
         }
-        match options.slot_wait {
-            Some(wait) => self.slot_queue.push(start, options, self.env.monotonic().saturating_add(wait)),
-            None => self.run(start, options),
+        match start.slot_wait {
+            Some(wait) => self.slot_queue.push(start, self.env.monotonic().saturating_add(wait)),
+            None => self.run(start),
         }
     }
 
@@ -308,34 +277,34 @@ impl Server {
         for attempt in self.slot_queue.take_overdue(self.env.monotonic()) {
             self.give_back(attempt);
         }
-        while let Some((start, options)) = self.slot_queue.pop(self.open, self.pool.slots()) {
+        while let Some(start) = self.slot_queue.pop(self.open, self.pool.slots()) {
             if self.lacks_lease(&start) {
                 self.give_back(start.attempt);
             } else {
-                self.run(start, options);
+                self.run(start);
             }
         }
     }
 
     /// Ends an attempt that has left the queue without a slot.
     fn give_back(&mut self, attempt: AttemptRef) {
-        self.ended(attempt, ExitReport::without_output(Exit::NoSlot, None));
+        self.ended(attempt, Ended::without_output(Exit::NoSlot, None));
     }
 
     fn lacks_lease(&self, start: &Start) -> bool {
         start.guarded && self.env.boot_time() >= self.lease.stop_at
     }
 
-    fn run(&mut self, mut start: Start, mut options: StartOptions) {
+    fn run(&mut self, mut start: Box<Start>) {
         if self.lacks_lease(&start) {
             let reason = "the lease expired before the program started".to_owned();
-            return self.ended(start.attempt, ExitReport::not_started(reason, Some(StopCause::Interrupted)));
+            return self.ended(start.attempt, Ended::not_started(reason, Some(StopCause::Interrupted)));
         }
-        let (entry, worker) = (&self.attempts[&start.attempt], options.worker.take());
+        let (entry, worker) = (&self.attempts[&start.attempt], start.worker.take());
         let Backend::Simulated(simulator) = &self.backend else {
             let waiting = match worker {
-                Some(worker) => Waiting::Call(Arc::new(Call::new(start, options, *worker, entry))),
-                None => Waiting::Program(Box::new((start, options))),
+                Some(worker) => Waiting::Call(Arc::new(Call::new(*start, *worker, entry))),
+                None => Waiting::Program(start),
             };
             return self.pool.add(waiting, self.env.boot_time());
         };
@@ -344,10 +313,9 @@ impl Server {
             let dir = worker.dir.map(|dir| ("PWD".to_owned(), dir.display().to_string()));
             start.environment.extend(worker.variables.into_iter().chain(dir));
         }
-        self.launcher.export_allocation(&mut start, &options);
-        let limit = options.allocation.and_then(|allocation| allocation.memory_limit());
+        self.launcher.export_allocation(&mut start);
         let (env, reports, deadlines) = (self.env.clone(), self.reports.clone(), entry.stopper.watch());
-        self.env.spawn(simulator::supervise(start, limit, Arc::clone(simulator), env, reports, deadlines));
+        self.env.spawn(simulator::supervise(start, Arc::clone(simulator), env, reports, deadlines));
     }
 
     /// Starts the waiting attempts that can start, and maintains the pool if that is due.
@@ -357,9 +325,9 @@ impl Server {
         for action in self.pool.dispatch(&self.attempts, self.lease, now) {
             let Backend::Programs(data) = &self.backend else { return };
             match action {
-                Action::StartProgram(program) => {
-                    let entry = &self.attempts[&program.0.attempt];
-                    self.launcher.program(data, *program, entry, self.level);
+                Action::StartProgram(start) => {
+                    let entry = &self.attempts[&start.attempt];
+                    self.launcher.program(data, start, entry, self.level);
                 }
                 Action::StartWorker { first, inbox, stopper } => self.launcher.worker(data, first, inbox, stopper),
                 Action::End(attempt, ended) => self.ended(attempt, ended),
@@ -370,8 +338,8 @@ impl Server {
             for (attempt, program) in self.pool.maintain(now) {
                 self.started(attempt, program);
             }
-            if let Some(report) = self.reported.update(&self.pool, now).filter(|_| self.level.supports_workers()) {
-                self.send(&KeeperEvent::Workers(report));
+            if let Some(report) = self.reported.update(&self.pool, now) {
+                self.send(KeeperEvent::Workers(report));
             }
         }
     }
@@ -401,14 +369,15 @@ impl Server {
 
     fn started(&mut self, attempt: AttemptRef, program: ProcessMark) {
         let Some(entry) = self.attempts.get_mut(&attempt) else { return };
-        entry.program = Some(program);
-        self.send(&KeeperEvent::Started { attempt, program });
+        entry.listed.program = Some(program);
+        self.send(KeeperEvent::Started { attempt, program });
     }
 
-    fn ended(&mut self, attempt: AttemptRef, ended: ExitReport) {
+    fn ended(&mut self, attempt: AttemptRef, ended: Ended) {
         let Some(entry) = self.attempts.get_mut(&attempt) else { return };
         let was_stopped = entry.stopper.schedule().is_stop_requested() || ended.stopped.is_some();
-        self.open -= usize::from(entry.ended.replace(ended).is_none());
+        self.open -= usize::from(entry.is_running());
+        entry.end(ended);
         let now = self.env.monotonic();
         // While enough attempts are queued, the longest delay leaves no slot idle.
         let has_backlog = self.slot_queue.len() > self.exit_batch.len();
@@ -423,28 +392,25 @@ impl Server {
             return;
         }
         for attempt in self.exit_batch.take() {
-            let events = self.attempts.get(&attempt).map(|entry| entry.exit_events(attempt, self.level));
-            events.into_iter().flatten().for_each(|event| self.send(&event));
+            if let Some(event) = self.attempts.get(&attempt).and_then(Attempt::end_event) {
+                self.send(event);
+            }
         }
     }
 
     fn send_checkpoints(&mut self) {
-        let Some(forager) = self.forager.as_mut().filter(|_| self.level.sends_whole_logs()) else { return };
+        let Some(forager) = &mut self.forager else { return };
         let now = self.env.monotonic();
-        for event in self.attempts.iter_mut().filter_map(|(attempt, entry)| entry.take_checkpoint(*attempt, now)) {
-            send(forager, &event);
+        for event in self.attempts.values_mut().filter_map(|entry| entry.take_checkpoint(now)) {
+            forager.send(event, self.level);
         }
     }
 
-    fn send(&mut self, event: &KeeperEvent) {
+    fn send(&mut self, event: KeeperEvent) {
         if let Some(forager) = &mut self.forager {
-            send(forager, event);
+            forager.send(event, self.level);
         }
     }
-}
-
-fn send(forager: &mut Channel<KeeperRequest>, event: &KeeperEvent) {
-    forager.send(event).expect("outputs and logs are bounded below the frame limit");
 }
 
 #[cfg(test)]

@@ -1,25 +1,20 @@
 //! Finds or starts a keeper, and attaches to it.
 
-use std::collections::BTreeMap;
-use std::ffi::CString;
 use std::fs::{File, OpenOptions};
 use std::io;
 use std::path::Path;
 use std::time::Duration;
 
 use antfarm_env::{ByteStream, Env};
-use antfarm_model::Span;
-use antfarm_protocol::AttemptRef;
 use tokio::net::UnixStream;
 use tokio::process::Child;
 
 use super::Context;
-use crate::attempt::{Allocation, ExitRules};
 use crate::keeper::address::{self, create_private_dir};
 use crate::keeper::channel::Channel;
 use crate::keeper::environment;
-use crate::keeper::protocol::{Environment, InventoryEntry, KeeperEvent, KeeperRequest, LEVEL_VARIABLE};
-use crate::keeper::{Deadlines, KEEPER_DIR, KeeperCommand, KeeperError, KeeperKind, SimulatedKeeper};
+use crate::keeper::protocol::{Environment, Inventory, KeeperEvent, KeeperRequest};
+use crate::keeper::{KEEPER_DIR, KeeperCommand, KeeperError, KeeperKind, SimulatedKeeper};
 use crate::keeper_level::KeeperLevel;
 use crate::process;
 
@@ -44,30 +39,6 @@ pub(crate) struct Connection {
     pub(super) channel: Channel<KeeperEvent>,
     keeper: Handle,
     pub(crate) inventory: Inventory,
-}
-
-/// The state that a keeper reports when a forager connects (attaches) to it.
-#[derive(Debug)]
-pub(crate) struct Inventory {
-    pub(crate) level: KeeperLevel,
-    pub(crate) graces: BTreeMap<AttemptRef, Span>,
-    pub(crate) rules: BTreeMap<AttemptRef, ExitRules>,
-    pub(crate) allocations: BTreeMap<AttemptRef, Allocation>,
-    /// The keeper's attempts at the time of attaching.
-    pub(crate) attempts: Vec<InventoryEntry>,
-    /// The last lease deadlines that the keeper received.
-    pub(crate) lease: Deadlines,
-}
-
-impl Inventory {
-    const EMPTY: Self = Self {
-        level: KeeperLevel::FIRST,
-        graces: BTreeMap::new(),
-        rules: BTreeMap::new(),
-        allocations: BTreeMap::new(),
-        attempts: Vec::new(),
-        lease: Deadlines::PAST,
-    };
 }
 
 /// A handle for killing the keeper.
@@ -145,7 +116,7 @@ pub(crate) async fn find(
 /// Stops an idle keeper of an older version. A busy keeper is left running, which limits the forager to that keeper's
 /// protocol level.
 async fn replace_if_outdated(connection: Connection) -> Option<Connection> {
-    if connection.inventory.level.is_outdated() {
+    if connection.inventory.level < KeeperLevel::LATEST {
         if connection.inventory.attempts.is_empty() {
             connection.kill().await;
             return None;
@@ -259,38 +230,17 @@ async fn attach_simulated(env: &Env, keeper: &SimulatedKeeper) -> Option<Connect
 fn send_attach(
     env: &Env,
     stream: impl ByteStream,
-    mut environment: Environment,
+    environment: Environment,
 ) -> Result<Channel<KeeperEvent>, KeeperError> {
-    environment.extend(CString::new(KeeperLevel::LATEST.to_string()).map(|level| (LEVEL_VARIABLE.into(), level)));
-    let mut channel = Channel::open(env, stream);
-    let sent = channel.send(&KeeperRequest::Attach { environment }).map_err(io::Error::other);
+    let (mut channel, level) = (Channel::to_keeper(env, stream), KeeperLevel::LATEST);
+    let sent = channel.send(KeeperRequest::Attach { environment, level }, level).map_err(io::Error::other);
     sent.map_err(|source| KeeperError::Kernel { what: "send its environment to the keeper", source })?;
     Ok(channel)
 }
 
 /// Reads the attempts and the lease that the keeper reports on attach. Returns `None` if the connection closes first.
 async fn read_inventory(channel: &mut Channel<KeeperEvent>) -> Option<Inventory> {
-    let mut inventory = Inventory::EMPTY;
-    loop {
-        match channel.next().await? {
-            KeeperEvent::Holding(entry) => inventory.attempts.push(entry),
-            KeeperEvent::Level(level) => inventory.level = level,
-            KeeperEvent::Grace { attempt, grace_ms } => drop(inventory.graces.insert(attempt, Span(grace_ms))),
-            KeeperEvent::Rules { attempt, rules } => drop(inventory.rules.insert(attempt, rules)),
-            KeeperEvent::Allocated { attempt, allocation } => drop(inventory.allocations.insert(attempt, *allocation)),
-            KeeperEvent::Attached { lease } => return Some(Inventory { lease, ..inventory }),
-            KeeperEvent::Started { .. }
-            | KeeperEvent::Ended { .. }
-            | KeeperEvent::EndedMasked { .. }
-            | KeeperEvent::Log { .. }
-            | KeeperEvent::LogSlice { .. }
-            | KeeperEvent::LogCheckpoint { .. }
-            | KeeperEvent::LogStart(_)
-            | KeeperEvent::Measured(_)
-            | KeeperEvent::Workers(_)
-            | KeeperEvent::Pong => {}
-        }
-    }
+    if let KeeperEvent::Attached(inventory) = channel.next().await? { Some(inventory) } else { None }
 }
 
 #[cfg(test)]
@@ -307,8 +257,8 @@ mod tests {
         let pinned = process::PinnedProcess::open(child.id().expect("a pid")).expect("a pidfd").expect("it runs");
         let (ours, theirs) = UnixStream::pair().expect("sockets");
         let keeper = Handle::Process { pinned, child: None };
-        let connection = Connection { channel: Channel::open(&env, ours), keeper, inventory: Inventory::EMPTY };
-        let mut requests = Channel::<KeeperRequest>::open(&env, theirs);
+        let connection = Connection { channel: Channel::to_keeper(&env, ours), keeper, inventory: Inventory::EMPTY };
+        let mut requests = Channel::to_forager(&env, theirs);
         let context = Context {
             env,
             keeper_kind: KeeperCommand { program: "/nowhere".into(), exit_with: None }.into(),
@@ -324,10 +274,10 @@ mod tests {
         client.forget(Vec::new());
         let reply = async {
             let mut has_forgotten = false;
-            while let Some(next) = requests.next().await {
+            while let Some(Ok(next)) = requests.next().await {
                 has_forgotten |= matches!(next, KeeperRequest::Forget { .. });
                 if let KeeperRequest::Log { request, .. } = next {
-                    requests.send(&KeeperEvent::Log { request, text: None }).expect("it is small");
+                    requests.send(KeeperEvent::Log { request, text: None }, KeeperLevel::Plain);
                     return has_forgotten;
                 }
             }

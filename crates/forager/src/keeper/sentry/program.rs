@@ -1,45 +1,33 @@
 //! Spawns the program of an attempt.
 
 use std::env::set_current_dir;
+use std::ffi::CString;
 use std::fs::File;
 use std::io;
 use std::os::unix::fs::FileExt;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use rustix::fs::{MemfdFlags, memfd_create};
 use rustix::process::Pid;
 
 use super::spawner::Spawner;
-use crate::cgroup::AttemptGroup;
+use crate::attempt::Start;
 use crate::keeper::descriptors::Streams;
-use crate::keeper::protocol::Environment;
 
-/// A program that is to be started.
-pub(super) struct Program {
-    pub(super) command: Vec<String>,
-    pub(super) environment: Environment,
-    /// An absolute path.
-    pub(super) dir: PathBuf,
-    pub(super) input: String,
-    pub(super) pipes: Streams,
-    pub(super) group: Option<AttemptGroup>,
-    /// Whether to report the start without delay.
-    pub(super) reports_start: bool,
-}
-
-impl Program {
-    /// Spawns the program as a process group leader, and closes the sentry's pipe ends. The error is for the user.
-    pub(super) fn spawn(self, spawner: &Spawner) -> Result<Pid, String> {
-        let Some(path) = self.command.first() else { return Err("the command is empty".into()) };
-        let Streams { stdin, stdout, stderr } = self.pipes;
-        let input = stdin.map_or_else(|| memory_file(&self.input), |pipe| Ok(pipe.into()));
-        let input = input.map_err(|error| format!("cannot prepare the program's input: {error}"))?;
-        let streams = [input.into(), stdout, stderr];
-        let pid = set_current_dir(&self.dir).and_then(|()| spawner.spawn(&self.command, self.environment, &streams));
-        // Staying would only keep the directory's file system busy.
-        let _ = set_current_dir("/");
-        pid.map_err(|error| describe_spawn_error(path, &self.dir, &error))
-    }
+/// Spawns the program in `dir` as a process group leader, and closes the sentry's pipe ends. The error is for the user.
+pub(super) fn spawn(start: Start, dir: &Path, pipes: Streams, spawner: &Spawner) -> Result<Pid, String> {
+    let Some(path) = start.command.first() else { return Err("the command is empty".into()) };
+    let Streams { stdin, stdout, stderr } = pipes;
+    let input = stdin.map_or_else(|| memory_file(&start.input), |pipe| Ok(pipe.into()));
+    let input = input.map_err(|error| format!("cannot prepare the program's input: {error}"))?;
+    let streams = [input.into(), stdout, stderr];
+    // No variable is dropped here, because the forager's names and values contain no NUL.
+    let convert = |(name, value): (String, String)| Some((CString::new(name).ok()?, CString::new(value).ok()?));
+    let environment = start.environment.into_iter().filter_map(convert).collect();
+    let pid = set_current_dir(dir).and_then(|()| spawner.spawn(&start.command, environment, &streams));
+    // Staying would only keep the directory's file system busy.
+    let _ = set_current_dir("/");
+    pid.map_err(|error| describe_spawn_error(path, dir, &error))
 }
 
 /// Puts the input into a memory file. Unlike a pipe, it cannot block the sentry or the program.

@@ -4,11 +4,10 @@ use std::os::unix::process::ExitStatusExt;
 use std::process::ExitStatus;
 use std::time::Duration;
 
-use antfarm_model::ResourceUsage;
 use rustix::io::Errno;
 use rustix::process::{Pid, WaitId, WaitIdOptions, WaitOptions, wait, waitid};
 
-use crate::attempt::Exit;
+use crate::attempt::{Exit, Measurement};
 use crate::process::listed_children;
 
 /// Reaps children, and keeps the program's exit status and what they all used.
@@ -79,10 +78,10 @@ impl Children {
     }
 
     /// What the reaped children used, with the descendants that they had reaped.
-    pub(super) fn usage(&self, run_time: Duration) -> ResourceUsage {
+    pub(super) fn usage(&self, run_time: Duration) -> Measurement {
         let rounded_ms = |time: Duration| u64::try_from((time.as_micros() + 500) / 1_000).unwrap_or(u64::MAX);
         let (cpu_ms, run_ms) = (rounded_ms(self.cpu_time), rounded_ms(run_time));
-        ResourceUsage { cpu_ms, run_ms, peak_memory_bytes: self.peak_bytes, out_of_memory: false }
+        Measurement { cpu_ms, run_ms, peak_memory_bytes: self.peak_bytes, killed_at_bytes: None }
     }
 }
 

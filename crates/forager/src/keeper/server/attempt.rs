@@ -2,57 +2,36 @@
 
 use std::time::Duration;
 
-use antfarm_model::Span;
-use antfarm_protocol::AttemptRef;
 use tokio::sync::watch;
 
 use super::logs::Checkpoint;
 use super::stop::Stopper;
-use crate::attempt::{Allocation, ExitReport, ExitRules, Log, Start, StartOptions};
+use crate::attempt::{Allocation, Ended, Log, Start};
 use crate::cgroup::AttemptGroup;
 use crate::keeper::Deadlines;
-use crate::keeper::protocol::InventoryEntry;
-use crate::process::ProcessMark;
+use crate::keeper::protocol::{InventoryEntry, KeeperEvent};
 
 pub(super) struct Attempt {
-    pub(super) mark: u64,
-    pub(super) guarded: bool,
-    /// The disconnect grace: how long the attempt may outlive the lease.
-    pub(super) grace: Span,
-    /// How to interpret the program's exit. Kept for the next forager that attaches.
-    pub(super) rules: ExitRules,
-    /// The attempt's resources. Also kept for the next forager.
-    pub(super) allocation: Option<Box<Allocation>>,
+    /// What the next forager learns about the attempt.
+    pub(super) listed: InventoryEntry,
     /// When the keeper received the attempt, on the monotonic clock.
     pub(super) received_at: Duration,
-    pub(super) program: Option<ProcessMark>,
     /// The program's log, shared with the task that reads the program's pipes.
     pub(super) log: watch::Sender<Log>,
     pub(super) checkpoint: Checkpoint,
-    pub(super) ended: Option<ExitReport>,
+    pub(super) ended: Option<Ended>,
     pub(super) stopper: Stopper,
 }
 
 impl Attempt {
-    pub(super) fn new(
-        start: &Start,
-        options: &StartOptions,
-        grace: Span,
-        lease: Deadlines,
-        received_at: Duration,
-    ) -> Self {
+    pub(super) fn new(start: &Start, lease: Deadlines, received_at: Duration) -> Self {
         Self {
-            mark: start.mark,
-            guarded: start.guarded,
-            grace,
-            rules: options.rules.clone(),
-            allocation: options.allocation.clone(),
+            listed: InventoryEntry::of(start),
             received_at,
-            program: None,
             log: watch::Sender::default(),
             checkpoint: Checkpoint::new(received_at),
             ended: None,
-            stopper: Stopper::new(start.guarded.then_some(grace), lease),
+            stopper: Stopper::new(start.guarded.then_some(start.grace), lease),
         }
     }
 
@@ -65,14 +44,16 @@ impl Attempt {
         self.stopper.schedule().deadlines()
     }
 
-    pub(super) fn inventory_entry(&self, attempt: AttemptRef) -> InventoryEntry {
-        InventoryEntry {
-            attempt,
-            mark: self.mark,
-            guarded: self.guarded,
-            program: self.program,
-            has_ended: self.ended.is_some(),
-        }
+    /// Records the end, which frees the attempt's resources.
+    pub(super) fn end(&mut self, ended: Ended) {
+        (self.ended, self.listed.has_ended, self.listed.allocation) = (Some(ended), true, None);
+    }
+
+    /// The event that reports the attempt's end, with its whole log. `None` while it is running.
+    pub(super) fn end_event(&self) -> Option<KeeperEvent> {
+        let ended = self.ended.clone()?;
+        let log = self.log.borrow().clone();
+        Some(KeeperEvent::Ended { attempt: self.listed.attempt, ended: Ended { log, ..ended } })
     }
 }
 

@@ -1,6 +1,6 @@
 //! An attempt of a persistent tool, and the kind of worker that may run it.
 
-use std::path::PathBuf;
+use std::mem::take;
 use std::sync::Arc;
 
 use antfarm_model::{Name, Span};
@@ -8,7 +8,7 @@ use antfarm_protocol::AttemptRef;
 use tokio::sync::watch;
 
 use super::attempt::Attempt;
-use crate::attempt::{Allocation, Log, Start, StartOptions, WorkerCall};
+use crate::attempt::{Allocation, Log, Start, WorkerCall};
 use crate::config::OnMasked;
 
 /// An attempt that runs in a worker.
@@ -20,7 +20,7 @@ pub(super) struct Call {
     pub(super) args: String,
     pub(super) result_bytes: u64,
     pub(super) on_masked: OnMasked,
-    pub(super) has_rate: bool,
+    pub(super) reports_start: bool,
     pub(super) details: WorkerCall,
     pub(super) log: watch::Sender<Log>,
 }
@@ -33,47 +33,38 @@ pub(super) struct WorkerKind {
     pub(super) bundle: Option<[u8; 32]>,
     pub(super) allocation: Option<Box<Allocation>>,
     pub(super) tool: Option<Name>,
-    pub(super) program: WorkerProgram,
-}
-
-/// How a worker is started. It does not derive `Debug`, because it holds secrets.
-#[derive(Default, PartialEq, Eq)]
-pub(super) struct WorkerProgram {
-    pub(super) command: Vec<String>,
-    pub(super) environment: Vec<(String, String)>,
-    pub(super) secret_variables: Vec<String>,
-    pub(super) cwd: Option<PathBuf>,
+    /// The rest of the start, without the fields of one attempt. A new field of `Start` thus separates workers, unless
+    /// [`Call::new`] takes it out.
+    pub(super) program: Start,
 }
 
 impl Call {
-    pub(super) fn new(start: Start, options: StartOptions, details: WorkerCall, entry: &Attempt) -> Self {
-        let Start { attempt, mark, command, environment, input: args, output_bytes: result_bytes, .. } = start;
-        let StartOptions { cwd, secret_variables, on_masked, allocation, has_rate, .. } = options;
-        let kind = Arc::new(WorkerKind {
-            grace: entry.stopper.grace(),
-            bundle: details.bundle.as_ref().map(|bundle| bundle.digest),
-            allocation,
-            tool: details.tool.clone(),
-            program: WorkerProgram { command, environment, secret_variables, cwd },
-        });
-        Self { attempt, mark, kind, args, result_bytes, on_masked, has_rate, details, log: entry.log.clone() }
+    pub(super) fn new(mut start: Start, details: WorkerCall, entry: &Attempt) -> Self {
+        let Start { attempt, mark, output_bytes: result_bytes, on_masked, reports_start, .. } = start;
+        let (args, allocation) = (take(&mut start.input), start.allocation.take());
+        let blank = Start::default();
+        let program = Start {
+            attempt: blank.attempt,
+            mark: blank.mark,
+            guarded: blank.guarded,
+            grace: blank.grace,
+            on_masked: blank.on_masked,
+            output_bytes: blank.output_bytes,
+            rules: blank.rules,
+            slot_wait: blank.slot_wait,
+            reports_start: blank.reports_start,
+            ..start
+        };
+        let (grace, bundle) = (entry.stopper.grace(), details.bundle.as_ref().map(|bundle| bundle.digest));
+        let kind = Arc::new(WorkerKind { grace, bundle, allocation, tool: details.tool.clone(), program });
+        Self { attempt, mark, kind, args, result_bytes, on_masked, reports_start, details, log: entry.log.clone() }
     }
 
     /// The start of a new worker for this attempt.
-    pub(super) fn worker_start(&self) -> (Start, StartOptions) {
-        let WorkerKind { grace, allocation, program, .. } = &*self.kind;
-        let start = Start {
-            attempt: self.attempt,
-            mark: self.mark,
-            guarded: grace.is_some(),
-            command: program.command.clone(),
-            environment: program.environment.clone(),
-            input: String::new(),
-            output_bytes: 0,
-        };
-        let (cwd, secret_variables) = (program.cwd.clone(), program.secret_variables.clone());
-        let (allocation, has_rate) = (allocation.clone(), self.has_rate);
-        (start, StartOptions { cwd, secret_variables, allocation, has_rate, ..StartOptions::default() })
+    pub(super) fn worker_start(&self) -> Box<Start> {
+        let Self { attempt, mark, reports_start, .. } = *self;
+        let (guarded, allocation) = (self.kind.grace.is_some(), self.kind.allocation.clone());
+        Box::new(Start { attempt, mark, guarded, allocation, reports_start, ..self.kind.program.clone() })
     }
 }
 

@@ -16,7 +16,7 @@ use super::shortage::Programs;
 use super::stop::Stopper;
 use super::supervisor::{Context, Report, Work, WorkerCalls, supervise};
 use super::work_dirs::WorkDirs;
-use crate::attempt::{Log, Start, StartOptions};
+use crate::attempt::{Log, Start};
 use crate::cgroup::AttemptGroup;
 use crate::keeper::command::SentryMark;
 use crate::keeper::protocol::Environment;
@@ -60,26 +60,21 @@ impl Launcher {
     }
 
     /// Adds the variables that describe the program's resources.
-    pub(super) fn export_allocation(&self, start: &mut Start, options: &StartOptions) {
-        if let Some(allocation) = &options.allocation {
+    pub(super) fn export_allocation(&self, start: &mut Start) {
+        if let Some(allocation) = &start.allocation {
             let is_inherited = |name: &str| self.environment.iter().any(|(set, _)| set.as_bytes() == name.as_bytes());
             allocation.export(&mut start.environment, is_inherited);
         }
     }
 
-    pub(super) fn program(
-        &self,
-        data: &Directory,
-        program: (Start, StartOptions),
-        entry: &Attempt,
-        level: KeeperLevel,
-    ) {
+    pub(super) fn program(&self, data: &Directory, start: Box<Start>, entry: &Attempt, level: KeeperLevel) {
         let mark = match entry.stopper.grace() {
             None => SentryMark::Unguarded(data.mark),
-            Some(Span(0)) if level.shares_guarded_sentries() => SentryMark::Lease(data.mark, Span(0)),
-            Some(_) => SentryMark::Attempt(program.0.mark),
+            // A 0.1.0 forager finds a sentry only by the number that identifies one attempt.
+            Some(Span(0)) if level > KeeperLevel::Plain => SentryMark::Lease(data.mark, Span(0)),
+            Some(_) => SentryMark::Attempt(start.mark),
         };
-        self.launch(self.work(data, program, mark, &entry.stopper, &entry.log));
+        self.launch(self.work(data, start, mark, &entry.stopper, &entry.log));
     }
 
     /// Starts a worker, which runs `first` and then the calls from `inbox`.
@@ -106,12 +101,12 @@ impl Launcher {
     fn work(
         &self,
         data: &Directory,
-        (mut start, options): (Start, StartOptions),
+        mut start: Box<Start>,
         mark: SentryMark,
         stopper: &Stopper,
         log: &watch::Sender<Log>,
     ) -> Work {
-        self.export_allocation(&mut start, &options);
+        self.export_allocation(&mut start);
         let context = Context {
             env: self.env.clone(),
             work_dirs: data.work_dirs.clone(),
@@ -123,8 +118,7 @@ impl Launcher {
             reports: self.reports.clone(),
             log: log.clone(),
             deadlines: stopper.watch(),
-            group: options.allocation.as_ref().and_then(|allocation| AttemptGroup::of(allocation, start.mark)),
-            options,
+            group: start.allocation.as_ref().and_then(|allocation| AttemptGroup::of(allocation, start.mark)),
         };
         Work { start, context, calls: None }
     }

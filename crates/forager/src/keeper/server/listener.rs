@@ -11,7 +11,9 @@ use tokio::sync::mpsc;
 use crate::keeper::KeeperError;
 use crate::keeper::address::{self, create_private_dir};
 use crate::keeper::channel::Channel;
+use crate::keeper::codec::Received;
 use crate::keeper::protocol::{Environment, KeeperRequest};
+use crate::keeper_level::KeeperLevel;
 
 /// A connection is closed if it sends no attach message within this time.
 const ATTACH_TIMEOUT: Duration = Duration::from_secs(1);
@@ -19,8 +21,15 @@ const ATTACH_TIMEOUT: Duration = Duration::from_secs(1);
 /// The delay after a failed `accept`, for example when descriptors run out.
 const RETRY_DELAY: Duration = Duration::from_millis(100);
 
+/// A forager's connection, with the contents of its attach message.
+pub(super) struct Attach {
+    pub(super) forager: Channel<Received>,
+    pub(super) environment: Environment,
+    pub(super) level: KeeperLevel,
+}
+
 /// Yields forager connections once they have sent their first message, `Attach`.
-pub(super) struct Listener(mpsc::Receiver<(Channel<KeeperRequest>, Environment)>);
+pub(super) struct Listener(mpsc::Receiver<Attach>);
 
 impl Listener {
     /// Starts listening. The caller must hold the directory's lock.
@@ -66,14 +75,14 @@ impl Listener {
         Self(attached)
     }
 
-    pub(super) async fn next(&mut self) -> Option<(Channel<KeeperRequest>, Environment)> {
+    pub(super) async fn next(&mut self) -> Option<Attach> {
         self.0.recv().await
     }
 }
 
 /// Checks that the peer runs as the same user, and waits for its attach message. Handling one connection at a time is
 /// enough, because there is only one forager and a dead forager's connection closes at once.
-async fn authenticate(env: &Env, stream: UnixStream) -> Option<(Channel<KeeperRequest>, Environment)> {
+async fn authenticate(env: &Env, stream: UnixStream) -> Option<Attach> {
     let peer = stream.peer_cred().ok()?;
     if peer.uid() != geteuid().as_raw() {
         tracing::warn!(user = peer.uid(), "refused a connection from another user's process");
@@ -83,10 +92,10 @@ async fn authenticate(env: &Env, stream: UnixStream) -> Option<(Channel<KeeperRe
 }
 
 /// Waits for the attach message. Returns `None` on any other message or a timeout.
-async fn read_attach(env: &Env, stream: impl ByteStream) -> Option<(Channel<KeeperRequest>, Environment)> {
-    let mut channel = Channel::open(env, stream);
-    match tokio::time::timeout(ATTACH_TIMEOUT, channel.next()).await {
-        Ok(Some(KeeperRequest::Attach { environment })) => Some((channel, environment)),
+async fn read_attach(env: &Env, stream: impl ByteStream) -> Option<Attach> {
+    let mut forager = Channel::to_forager(env, stream);
+    match tokio::time::timeout(ATTACH_TIMEOUT, forager.next()).await {
+        Ok(Some(Ok(KeeperRequest::Attach { environment, level }))) => Some(Attach { forager, environment, level }),
         Ok(Some(_) | None) | Err(_) => None,
     }
 }

@@ -17,7 +17,7 @@ use super::attempt::{Attempt, restore_limits};
 use super::call::Call;
 use super::stop::Stopper;
 use super::supervisor::WorkerEvent;
-use crate::attempt::{ExitReport, Start, StartOptions, StopCause, WorkerLimits};
+use crate::attempt::{Ended, Start, StopCause, WorkerLimits};
 use crate::keeper::Deadlines;
 use crate::process::ProcessMark;
 pub(super) use report::Reported;
@@ -41,14 +41,14 @@ pub(super) struct Pool {
 pub(super) enum Waiting {
     Call(Arc<Call>),
     /// An ordinary program, whose resources an idle worker may hold.
-    Program(Box<(Start, StartOptions)>),
+    Program(Box<Start>),
 }
 
 /// What the keeper server must do for the pool.
 pub(super) enum Action {
-    StartProgram(Box<(Start, StartOptions)>),
+    StartProgram(Box<Start>),
     StartWorker { first: Arc<Call>, inbox: mpsc::Receiver<Arc<Call>>, stopper: Stopper },
-    End(AttemptRef, ExitReport),
+    End(AttemptRef, Ended),
 }
 
 impl Pool {
@@ -110,7 +110,7 @@ impl Pool {
         name: AttemptRef,
         event: WorkerEvent,
         now: Duration,
-    ) -> Option<(AttemptRef, ExitReport)> {
+    ) -> Option<(AttemptRef, Ended)> {
         match event {
             WorkerEvent::Ready => {
                 self.workers.get_mut(&name)?.is_ready = true;
@@ -159,7 +159,7 @@ impl Pool {
         self.waiting.retain(|(waiting, _)| {
             let attempt = waiting.attempt();
             if let Some(cause) = attempts[&attempt].stopper.schedule().interruption(now) {
-                let report = ExitReport::not_started("stopped before it started".to_owned(), Some(cause));
+                let report = Ended::not_started("stopped before it started".to_owned(), Some(cause));
                 actions.push(Action::End(attempt, report));
                 return false;
             }
@@ -173,7 +173,7 @@ impl Pool {
             let Some((waiting, since)) = self.waiting.pop_front() else { break };
             match waiting {
                 Waiting::Program(program)
-                    if room.make_for_request(&mut self.workers, program.1.allocation.as_deref()) =>
+                    if room.make_for_request(&mut self.workers, program.allocation.as_deref()) =>
                 {
                     actions.push(Action::StartProgram(program));
                 }
@@ -195,7 +195,7 @@ impl Waiting {
     fn attempt(&self) -> AttemptRef {
         match self {
             Self::Call(call) => call.attempt,
-            Self::Program(program) => program.0.attempt,
+            Self::Program(program) => program.attempt,
         }
     }
 }

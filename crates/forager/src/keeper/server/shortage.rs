@@ -11,6 +11,8 @@ use antfarm_env::Env;
 use antfarm_store::Space;
 use tokio::sync::{Notify, watch};
 
+use crate::attempt::Shortage;
+
 /// The running programs and workers. Clones share them.
 #[derive(Clone, Default)]
 pub(super) struct Programs {
@@ -54,10 +56,7 @@ struct Activity {
 pub(super) enum KillCause {
     /// It exceeds its own memory request.
     OwnLimit,
-    /// All programs together exceed `budget` bytes.
-    Memory { used: u64, budget: u64 },
-    /// The disk of the data directory is full.
-    Disk { used: Space },
+    Shortage(Shortage),
 }
 
 impl Programs {
@@ -140,26 +139,6 @@ impl Program {
 
     fn activity(&self) -> Activity {
         lock(&self.activity).clone()
-    }
-}
-
-impl KillCause {
-    /// The attempt's failure message. The forager writes the one for a program's own limit.
-    pub(super) fn message(self) -> Option<String> {
-        let mib = |bytes: u64| bytes.div_ceil(1 << 20);
-        match self {
-            Self::OwnLimit => None,
-            Self::Memory { used, budget } => Some(format!(
-                "out of memory: killed while using {}MiB, because the forager's programs together exceeded {}MiB",
-                mib(used),
-                mib(budget)
-            )),
-            Self::Disk { used } => Some(format!(
-                "out of disk space: killed because the forager's disk is full (written: {}MiB, files: {})",
-                mib(used.bytes),
-                used.files
-            )),
-        }
     }
 }
 

@@ -8,7 +8,7 @@ use tokio::sync::{mpsc, watch};
 
 use super::stop::StopSchedule;
 use super::supervisor::Report;
-use crate::attempt::{Exit, ExitReport, Measurement, Start};
+use crate::attempt::{Ended, Exit, Measurement, Start};
 use crate::keeper::simulated::{ProgramCall, ProgramEnd, ProgramSimulator};
 use crate::process::ProcessMark;
 
@@ -17,14 +17,13 @@ const SIGTERM: i32 = 15;
 
 /// Runs a simulated program, and reports its start and end to the keeper server.
 pub(super) async fn supervise(
-    start: Start,
-    memory_limit: Option<u64>,
+    start: Box<Start>,
     simulator: Arc<dyn ProgramSimulator>,
     env: Env,
     reports: mpsc::Sender<(AttemptRef, Report)>,
     mut deadlines: watch::Receiver<StopSchedule>,
 ) {
-    let attempt = start.attempt;
+    let (attempt, memory_limit) = (start.attempt, start.memory_limit());
     // A simulated program has no pid.
     let program = ProcessMark { id: 0, started_ticks: start.mark };
     let _ = reports.send((attempt, Report::Started(program))).await; // the keeper may have exited
@@ -38,13 +37,13 @@ pub(super) async fn supervise(
             biased;
             ProgramEnd { code, output } = &mut run => {
                 let output = output.into_bytes();
-                break ExitReport { output, ..ExitReport::without_output(Exit::Code(code), None) };
+                break Ended { output, ..Ended::without_output(Exit::Code(code), None) };
             }
             changed = deadlines.changed() => if changed.is_err() {
                 return; // the keeper was killed, which also kills the program
             },
             () = tokio::time::sleep(stop_in) => if schedule.deadlines().stop_at <= env.boot_time() {
-                break ExitReport::without_output(Exit::Signal(SIGTERM), Some(schedule.cause()));
+                break Ended::without_output(Exit::Signal(SIGTERM), Some(schedule.cause()));
             },
         }
     };

@@ -8,7 +8,6 @@ mod sentry_socket;
 mod worker;
 
 use std::convert::Infallible;
-use std::ffi::CString;
 use std::io;
 use std::os::fd::OwnedFd;
 use std::path::Path;
@@ -17,7 +16,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use antfarm_env::Env;
-use antfarm_model::{OutputFormat, ResourceUsage};
+use antfarm_model::OutputFormat;
 use antfarm_protocol::AttemptRef;
 use tokio::process::Child;
 use tokio::sync::{mpsc, oneshot, watch};
@@ -27,13 +26,12 @@ use super::orphans::Sentries;
 use super::shortage::Programs;
 use super::stop::StopSchedule;
 use super::work_dirs::WorkDirs;
-use crate::attempt::{Exit, ExitReport, Log, SIGKILL, Start, StartOptions};
+use crate::attempt::{Ended, Exit, Log, SIGKILL, Start};
 use crate::cgroup::AttemptGroup;
-use crate::keeper::Deadlines;
 use crate::keeper::command::{SentryMark, sentry};
 use crate::keeper::descriptors::Streams;
 use crate::keeper::frame::FrameBuffer;
-use crate::keeper::protocol::{Environment, SentryEvent, SentryRequest};
+use crate::keeper::protocol::{Environment, Launch, SentryEvent, SentryRequest};
 use crate::process::ProcessMark;
 use mask::{Secrets, StreamEnd};
 use meter::Meter;
@@ -62,7 +60,7 @@ pub(super) enum Report {
     /// The program has started.
     Started(ProcessMark),
     /// The attempt has ended, and none of its processes remains. This is the last event.
-    Ended(ExitReport),
+    Ended(Ended),
     /// An event of the worker that was started for the attempt.
     Worker(WorkerEvent),
 }
@@ -81,13 +79,12 @@ pub(super) struct Context {
     pub(super) reports: mpsc::Sender<(AttemptRef, Report)>,
     pub(super) log: watch::Sender<Log>,
     pub(super) deadlines: watch::Receiver<StopSchedule>,
-    pub(super) options: StartOptions,
     pub(super) group: Option<AttemptGroup>,
 }
 
 /// A program or a worker to run.
 pub(super) struct Work {
-    pub(super) start: Start,
+    pub(super) start: Box<Start>,
     pub(super) context: Context,
     /// `None` for a program.
     pub(super) calls: Option<WorkerCalls>,
@@ -107,18 +104,11 @@ struct Sentry {
 impl Sentry {
     /// A sentry is not reused after a stop, because the keeper may be about to kill it. A worker that has exited
     /// before the deadline of its retirement was not stopped.
-    fn is_reusable(&self, last: Option<&FinalReport>, context: &Context) -> bool {
+    fn is_reusable(&self, last: Option<&Ended>, context: &Context) -> bool {
         let (schedule, now) = (*context.deadlines.borrow(), context.env.boot_time());
         let is_due = schedule.is_stop_requested() || now >= schedule.deadlines().stop_at;
-        last.is_some_and(|last| !last.stopped) && !is_due && !self.has_partial_request
+        last.is_some_and(|last| last.stopped.is_none()) && !is_due && !self.has_partial_request
     }
-}
-
-/// A sentry's final report for an attempt.
-struct FinalReport {
-    exit: Exit,
-    stopped: bool,
-    usage: Option<ResourceUsage>,
 }
 
 /// Runs attempts one after another while the sentry can be reused. Reports each start to the keeper server, and each
@@ -143,7 +133,7 @@ pub(super) async fn supervise(work: Work) {
 }
 
 /// Runs one attempt to its end. Returns the sentry if it can be reused.
-async fn supervise_one(start: Start, context: Context, sentry: Option<Sentry>) -> Option<Sentry> {
+async fn supervise_one(start: Box<Start>, context: Context, sentry: Option<Sentry>) -> Option<Sentry> {
     let (attempt, work_dirs, reports) = (start.attempt, context.work_dirs.clone(), context.reports.clone());
     let (ended, reusable) = match work_dirs.take() {
         Ok(dir) => {
@@ -154,31 +144,31 @@ async fn supervise_one(start: Start, context: Context, sentry: Option<Sentry>) -
             work_dirs.release(dir).await;
             run
         }
-        Err(reason) => (ExitReport::not_started(reason, None), sentry),
+        Err(reason) => (Ended::not_started(reason, None), sentry),
     };
     // The receiver is dropped only when the keeper exits.
     let _ = reports.send((attempt, Report::Ended(ended))).await;
     reusable
 }
 
-async fn run(start: Start, context: &Context, dir: &Path, sentry: Option<Sentry>) -> (ExitReport, Option<Sentry>) {
-    if let Err(error) = create_group(context) {
-        return (ExitReport::not_started(error.to_string(), None), sentry);
+async fn run(start: Box<Start>, context: &Context, dir: &Path, sentry: Option<Sentry>) -> (Ended, Option<Sentry>) {
+    if let Err(error) = create_group(&start, context) {
+        return (Ended::not_started(error.to_string(), None), sentry);
     }
-    let (pipes, ends) = match Pipes::open(context.options.rules.output == OutputFormat::Log) {
+    let (pipes, ends) = match Pipes::open(start.rules.output == OutputFormat::Log) {
         Ok(pipes) => pipes,
         Err(error) => {
-            return (ExitReport::not_started(format!("cannot create the program's pipes: {error}"), None), sentry);
+            return (Ended::not_started(format!("cannot create the program's pipes: {error}"), None), sentry);
         }
     };
     let mut sentry = match reuse_or_spawn(sentry, context, dir) {
         Ok(sentry) => sentry,
-        Err(reason) => return (ExitReport::not_started(reason, None), None),
+        Err(reason) => return (Ended::not_started(reason, None), None),
     };
-    let secrets = secrets_of(&start, context);
-    let mut output = Output::new(start.output_bytes, context.options.rules.output, &secrets);
+    let (secrets, on_masked) = (secrets_of(&start), start.on_masked);
+    let mut output = Output::new(start.output_bytes, start.rules.output, &secrets);
     let (gone, is_gone) = oneshot::channel();
-    let meter = Meter::new(context, dir);
+    let meter = Meter::new(&start, context, dir);
     let watch = async {
         let is_shared = !matches!(context.mark, SentryMark::Attempt(_)) && start.input.len() <= MAX_REUSED_INPUT_BYTES;
         // While these ends are open, the program's exit does not wake the keeper ahead of the sentry's report.
@@ -212,24 +202,22 @@ async fn run(start: Start, context: &Context, dir: &Path, sentry: Option<Sentry>
     // A killed sentry sends no report. If the report is missing after the kill deadline, assume that the keeper killed
     // the sentry.
     let was_due = context.env.boot_time() >= schedule.deadlines().kill_at;
-    let FinalReport { exit, stopped, usage } =
-        last.unwrap_or(FinalReport { exit: Exit::Unknown, stopped: was_due, usage: None });
+    let last = last.unwrap_or_else(|| Ended::without_output(Exit::Unknown, was_due.then(|| schedule.cause())));
     // The keeper or the forager may have killed the program while its sentry was paused.
-    let stopped = stopped || (was_due && exit == Exit::Signal(SIGKILL));
-    let end = if exit == Exit::Code(0) { StreamEnd::Complete } else { StreamEnd::MaybeCut };
+    let stopped = last.stopped.is_some() || (was_due && last.exit == Exit::Signal(SIGKILL));
+    let end = if last.exit == Exit::Code(0) { StreamEnd::Complete } else { StreamEnd::MaybeCut };
     let Captured { bytes: output, too_large, masked } = output.finish(end);
-    let (masked, log) = (masked.then_some(context.options.on_masked), context.log.borrow().end());
-    let stopped = stopped.then(|| schedule.cause());
-    let report = ExitReport { exit, stopped, output, too_large, log, masked, measurement: None };
-    (meter.explain(report.measured(meter.finish(usage))), reusable)
+    let (stopped, masked) = (stopped.then(|| schedule.cause()), masked.then_some(on_masked));
+    let measurement = meter.finish(last.measurement);
+    (meter.explain(Ended { stopped, output, too_large, masked, ..last }).measured(measurement), reusable)
 }
 
-fn create_group(Context { group, options, .. }: &Context) -> io::Result<()> {
-    group.as_ref().zip(options.allocation.as_ref()).map_or(Ok(()), |(group, allocation)| group.create(allocation))
+fn create_group(start: &Start, Context { group, .. }: &Context) -> io::Result<()> {
+    group.as_ref().zip(start.allocation.as_ref()).map_or(Ok(()), |(group, allocation)| group.create(allocation))
 }
 
-fn secrets_of(start: &Start, context: &Context) -> Secrets {
-    let secrets = start.environment.iter().filter(|(name, _)| context.options.secret_variables.contains(name));
+fn secrets_of(start: &Start) -> Secrets {
+    let secrets = start.environment.iter().filter(|(name, _)| start.secret_variables.contains(name));
     Secrets::new(secrets.map(|(_, value)| value.as_str()))
 }
 
@@ -255,18 +243,22 @@ fn spawn(context: &Context, dir: &Path) -> io::Result<Sentry> {
 async fn watch(
     sentry: &mut Sentry,
     pipes: impl std::borrow::Borrow<Streams>,
-    start: Start,
+    start: Box<Start>,
     dir: &Path,
     context: &Context,
     meter: &Meter<'_>,
-) -> Option<FinalReport> {
+) -> Option<Ended> {
     let Sentry { control, environment, has_partial_request, .. } = sentry;
     let (control, attempt) = (&*control, start.attempt);
     // `receive` detects a dead sentry.
     let send = async {
         let mut deadlines = context.deadlines.clone();
-        let request = start_request(start, dir, context, deadlines.borrow_and_update().deadlines());
-        if send_context(control, environment, context).await.is_ok() && control.send_start(request, pipes).await.is_ok()
+        let dir = start.cwd.as_deref().unwrap_or(dir);
+        let dir = std::path::absolute(dir).unwrap_or_else(|_| dir.to_owned());
+        let (group, first) = (context.group.clone(), deadlines.borrow_and_update().deadlines());
+        let request = SentryRequest::Start(Launch { start, dir, group, deadlines: first });
+        if send_environment(control, environment, context).await.is_ok()
+            && control.send_start(request, pipes).await.is_ok()
         {
             while !*has_partial_request && deadlines.changed().await.is_ok() {
                 let request = SentryRequest::Deadlines(deadlines.borrow_and_update().deadlines());
@@ -285,44 +277,25 @@ async fn watch(
     }
 }
 
-async fn receive(control: &SentrySocket, attempt: AttemptRef, context: &Context) -> Option<FinalReport> {
+async fn receive(control: &SentrySocket, attempt: AttemptRef, context: &Context) -> Option<Ended> {
     let mut frames = FrameBuffer::default();
     loop {
         match control.receive(&mut frames).await? {
             SentryEvent::Started(program) => {
                 let _ = context.reports.send((attempt, Report::Started(program))).await;
             }
-            SentryEvent::Ended { exit, stopped } => return Some(FinalReport { exit, stopped, usage: None }),
-            SentryEvent::Reaped { exit, stopped, usage } => {
-                return Some(FinalReport { exit, stopped, usage: Some(usage) });
-            }
+            SentryEvent::Ended(ended) => return Some(ended),
         }
     }
 }
 
-/// Sends what precedes a start: the base environment, unless it is the `known` one, `ReportStart` and the cgroup.
-async fn send_context(control: &SentrySocket, known: &mut Arc<Environment>, context: &Context) -> io::Result<()> {
+/// Sends the base environment, unless it is the `known` one.
+async fn send_environment(control: &SentrySocket, known: &mut Arc<Environment>, context: &Context) -> io::Result<()> {
     if !Arc::ptr_eq(known, &context.environment) {
         control.send(SentryRequest::Environment(context.environment.to_vec())).await?;
         *known = Arc::clone(&context.environment);
     }
-    if context.options.has_rate {
-        control.send(SentryRequest::ReportStart).await?;
-    }
-    match &context.group {
-        Some(group) => control.send(SentryRequest::Group(group.clone())).await,
-        None => Ok(()),
-    }
-}
-
-fn start_request(start: Start, dir: &Path, context: &Context, deadlines: Deadlines) -> SentryRequest {
-    let Start { command, environment, input, guarded, .. } = start;
-    // No variable is dropped here, because the forager's names and values contain no NUL.
-    let convert = |(name, value): (String, String)| Some((CString::new(name).ok()?, CString::new(value).ok()?));
-    let environment = environment.into_iter().filter_map(convert).collect();
-    let dir = context.options.cwd.as_deref().unwrap_or(dir);
-    let dir = std::path::absolute(dir).unwrap_or_else(|_| dir.to_owned());
-    SentryRequest::Start { command, environment, dir, input, guarded, deadlines }
+    Ok(())
 }
 
 /// Waits for a sentry to exit, killing it if necessary. If the sentry sent no final report (`is_lost`), also kills the

@@ -2,13 +2,15 @@
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use antfarm_env::{Environment, SystemEnvironment, Task};
-use antfarm_model::{Fence, GraphNo, NodeNo};
+use antfarm_env::{Environment, Stream, SystemEnvironment, Task};
+use antfarm_model::{Fence, GraphNo, NodeNo, Span};
+use tokio::io::AsyncWriteExt;
 use tokio::net::UnixStream;
 
 use super::work_dirs::WorkDirs;
 use super::*;
-use crate::attempt::{WorkerEnd, WorkerLimits};
+use crate::attempt::WorkerLimits;
+use crate::keeper::codec;
 
 /// Clocks that the test advances manually. Spawned tasks never run.
 #[derive(Clone, Default)]
@@ -61,9 +63,12 @@ fn start(guarded: bool) -> KeeperRequest {
 }
 
 fn start_of(attempt: AttemptRef, guarded: bool) -> KeeperRequest {
-    let (command, environment) = (vec!["/bin/true".to_owned()], Vec::new());
-    let start = Start { attempt, mark: 1, guarded, command, environment, input: "null".into(), output_bytes: 1_000 };
-    KeeperRequest::Start(start)
+    KeeperRequest::Start(Box::new(program(attempt, guarded)))
+}
+
+fn program(attempt: AttemptRef, guarded: bool) -> Start {
+    let command = vec!["/bin/true".to_owned()];
+    Start { attempt, mark: 1, guarded, command, input: "null".into(), output_bytes: 1_000, ..Start::default() }
 }
 
 fn lease(server: &Server, length: Duration) -> KeeperRequest {
@@ -73,7 +78,7 @@ fn lease(server: &Server, length: Duration) -> KeeperRequest {
     })
 }
 
-fn ended(server: &Server) -> Option<&ExitReport> {
+fn ended(server: &Server) -> Option<&Ended> {
     server.attempts[&attempt()].ended.as_ref()
 }
 
@@ -93,7 +98,7 @@ fn the_keeper_does_not_exit_until_a_forager_acknowledges_its_results() {
     server.handle_request(start(false));
     clocks.pass(100 * IDLE_TIMEOUT);
     assert!(!server.is_done(), "it runs");
-    server.report(attempt(), Report::Ended(ExitReport::not_started("it is a test".into(), None)));
+    server.report(attempt(), Report::Ended(Ended::not_started("it is a test".into(), None)));
     clocks.pass(100 * IDLE_TIMEOUT);
     assert!(!server.is_done(), "its result is not acknowledged");
     server.handle_request(KeeperRequest::Forget { attempts: vec![attempt()] });
@@ -106,14 +111,15 @@ fn the_keeper_does_not_exit_until_a_forager_acknowledges_its_results() {
 async fn a_keeper_with_an_attached_forager_exits_only_on_request_and_with_no_running_program() {
     let (mut server, clocks) = server();
     let (ours, _theirs) = UnixStream::pair().expect("a socket pair");
-    server.attach(Channel::open(&Env::new(SystemEnvironment::current()), ours), Vec::new());
+    let forager = Channel::to_forager(&Env::new(SystemEnvironment::current()), ours);
+    server.attach(Attach { forager, environment: Vec::new(), level: KeeperLevel::Plain });
     clocks.pass(100 * IDLE_TIMEOUT);
     assert!(!server.is_done());
     server.handle_request(start(false));
     server.handle_request(KeeperRequest::Forget { attempts: vec![attempt()] });
     server.handle_request(KeeperRequest::Shutdown);
     assert!(!server.is_done(), "a running attempt cannot be discarded");
-    server.report(attempt(), Report::Ended(ExitReport::not_started("it is a test".into(), None)));
+    server.report(attempt(), Report::Ended(Ended::not_started("it is a test".into(), None)));
     assert!(server.is_done());
 }
 
@@ -154,7 +160,7 @@ fn an_exit_report_is_delayed_only_if_other_attempts_run_and_no_stop_was_requeste
     let (mut server, clocks) = server();
     let [one, two, three] = [1, 2, 3].map(|fence| AttemptRef { fence: Fence(fence), ..attempt() });
     let end = |server: &mut Server, attempt| {
-        server.report(attempt, Report::Ended(ExitReport::not_started("it is a test".into(), None)));
+        server.report(attempt, Report::Ended(Ended::not_started("it is a test".into(), None)));
         server.send_exits();
         server.exit_batch.due_in(server.env.monotonic())
     };
@@ -175,10 +181,7 @@ fn an_exit_report_is_delayed_only_if_other_attempts_run_and_no_stop_was_requeste
 fn a_disconnect_grace_period_lets_running_attempts_outlive_the_lease_but_does_not_let_new_ones_start() {
     let (mut server, clocks) = server();
     let second = Duration::from_secs(1);
-    let with_grace = |attempt| {
-        let KeeperRequest::Start(start) = start_of(attempt, true) else { unreachable!() };
-        KeeperRequest::StartWithGrace { start, grace_ms: 60_000 }
-    };
+    let with_grace = |attempt| KeeperRequest::Start(Box::new(Start { grace: Span(60_000), ..program(attempt, true) }));
     server.handle_request(lease(&server, second));
     server.handle_request(with_grace(attempt()));
     for _ in 0..2 {
@@ -193,17 +196,30 @@ fn a_disconnect_grace_period_lets_running_attempts_outlive_the_lease_but_does_no
     assert_eq!(server.attempts[&attempt()].deadlines(), Deadlines::PAST);
 }
 
-#[test]
-fn a_forager_of_an_earlier_release_receives_a_workers_reply_as_an_exit_status() {
-    let (mut server, _) = server();
-    server.handle_request(start(false));
-    let error = WorkerEnd::Error { message: "busy".into(), status: 75, retry: true };
-    server.ended(attempt(), ExitReport::without_output(Exit::Worker(error), None));
-    let events: Vec<_> = server.attempts[&attempt()].exit_events(attempt(), KeeperLevel::FIRST).collect();
-    assert_eq!(
-        events,
-        [KeeperEvent::Ended { attempt: attempt(), ended: ExitReport::without_output(Exit::Code(75), None) }]
-    );
+#[tokio::test]
+async fn a_start_with_an_unknown_field_ends_as_not_started_and_the_connection_stays_open() {
+    let (env, level) = (Env::new(SystemEnvironment::current()), KeeperLevel::LATEST);
+    let (connections, incoming) = mpsc::channel(1);
+    let (ours, theirs) = tokio::io::duplex(1 << 10);
+    connections.try_send(Box::new(theirs) as Stream).expect("there is room");
+    let keeper = server().0.serve(Listener::in_memory(&env, incoming));
+    let forager = async {
+        let encode = |request| codec::encode_request(request, level).expect("it is short");
+        let attach = encode(KeeperRequest::Attach { environment: Vec::new(), level });
+        let mut ours = ours;
+        let newer = codec::tests::with_field(&encode(start(false)), "nice", &[5]);
+        ours.write_all(&[attach, newer].concat()).await.expect("it is open");
+        let mut channel = Channel::to_keeper(&env, ours);
+        assert!(matches!(channel.next().await, Some(KeeperEvent::Attached(_))));
+        let reason = "the keeper is too old for the field `nice` of this attempt; restart the forager while idle";
+        let ended = Ended::not_started(reason.to_owned(), None);
+        assert_eq!(channel.next().await, Some(KeeperEvent::Ended { attempt: attempt(), ended }));
+        channel.send(KeeperRequest::Ping, level).expect("it is short");
+        assert_eq!(channel.next().await, Some(KeeperEvent::Pong));
+        channel.send(KeeperRequest::Shutdown, level).expect("it is short");
+        assert_eq!(channel.next().await, None);
+    };
+    tokio::time::timeout(Duration::from_mins(1), async { tokio::join!(keeper, forager) }).await.expect("it ends");
 }
 
 #[test]
@@ -215,14 +231,12 @@ fn an_attempt_that_was_sent_ahead_needs_a_free_slot_and_the_lease_and_waits_for_
     server.handle_request(lease(&server, second));
     server.handle_request(start_of(first, false));
     for attempt in [leased, stopped, unleased, unguarded, overdue] {
-        let KeeperRequest::Start(start) = start_of(attempt, ![unguarded, overdue].contains(&attempt)) else {
-            panic!("it is a start")
-        };
+        let start = program(attempt, ![unguarded, overdue].contains(&attempt));
         let (worker, slot_wait) = (Some(Box::default()), Some(2 * second));
-        server.start(start, StartOptions { worker, slot_wait, ..StartOptions::default() }, Span(60_000));
+        server.start(Box::new(Start { worker, slot_wait, grace: Span(60_000), ..start }), None);
     }
     let finish = |server: &mut Server, attempt| {
-        server.ended(attempt, ExitReport::without_output(Exit::Code(0), None));
+        server.ended(attempt, Ended::without_output(Exit::Code(0), None));
         server.dispatch();
     };
     server.dispatch();

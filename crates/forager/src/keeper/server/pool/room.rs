@@ -66,7 +66,7 @@ impl<'a> Room<'a> {
     /// By how much attempts and spare workers together exceed the capacity. An idle worker uses no CPU, and GPUs are
     /// compared by id.
     fn excess(&self, spare: &[&mut Worker]) -> Resources {
-        let running = self.attempts.values().filter(|entry| entry.is_running()).map(|entry| &entry.allocation);
+        let running = self.attempts.values().map(|entry| &entry.listed.allocation);
         let mut total = Resources::default();
         for allocation in running.chain(spare.iter().map(|worker| &worker.kind.allocation)).flatten() {
             total.add(&Resources { millicpus: None, gpus: None, ..allocation.amounts() }, 1);

@@ -19,7 +19,7 @@ pub(super) struct Worker {
     pub(super) mark: u64,
     pub(super) process: Option<ProcessMark>,
     pub(super) is_ready: bool,
-    /// Whether the request of `call` was queued for the ready worker. Known only for a call with a rate limit.
+    /// Whether the request of `call` was queued for the ready worker. Known only if the call reports its start at once.
     pub(super) is_request_queued: bool,
     /// When the worker last became busy or idle.
     pub(super) since: Duration,
@@ -89,10 +89,10 @@ impl Worker {
         self.inbox = None;
     }
 
-    /// Returns the worker's process once for each attempt that has a rate limit, or is long enough to be worth the report.
+    /// Returns the worker's process once for each attempt that asks for it, or is long enough to be worth the report.
     pub(super) fn take_process_report(&mut self, now: Duration) -> Option<(AttemptRef, ProcessMark)> {
         let call = self.call.as_ref().filter(|_| !self.is_process_reported)?;
-        let is_due = if call.has_rate { self.is_request_queued } else { now >= self.since + START_REPORT_DELAY };
+        let is_due = if call.reports_start { self.is_request_queued } else { now >= self.since + START_REPORT_DELAY };
         let report = self.attempt().zip(self.process).filter(|_| is_due);
         self.is_process_reported |= report.is_some();
         report

@@ -10,6 +10,7 @@ use antfarm_storage::SystemDisk;
 use antfarm_store::Space;
 
 use super::{KillCause, Program, Programs};
+use crate::attempt::Shortage;
 use crate::disk_space::Volume;
 use crate::files::FILES_DIR;
 use crate::keeper::WORK_DIR;
@@ -57,7 +58,8 @@ async fn kill_culprit(programs: &Programs, data: &Path) -> bool {
         on_thread(move || measured.iter().map(|(sentry, program)| share(*sentry, program, &root)).collect()).await;
     // Space may have returned during the search.
     let Some(at) = culprit(&shares, Volume::of(&SystemDisk, data)) else { return false };
-    running[at].1.request_kill(KillCause::Disk { used: shares[at].used });
+    let Space { bytes, files } = shares[at].used;
+    running[at].1.request_kill(KillCause::Shortage(Shortage::Disk { bytes, files }));
     true
 }
 

@@ -4,6 +4,7 @@ use std::cmp::Reverse;
 use std::time::Duration;
 
 use super::{KillCause, Program, Programs};
+use crate::attempt::Shortage;
 use crate::keeper::server::supervisor::{on_thread, timed};
 use crate::process::TreeMemory;
 
@@ -48,7 +49,7 @@ fn kill_excess(mut programs: Vec<(&Program, u64)>, budget: u64) {
     let mut total: u64 = programs.iter().map(|(_, used)| used).sum();
     for (program, used) in programs {
         if total > budget {
-            program.request_kill(KillCause::Memory { used, budget });
+            program.request_kill(KillCause::Shortage(Shortage::Memory { used, budget }));
             total -= used;
         }
     }

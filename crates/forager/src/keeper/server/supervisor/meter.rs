@@ -9,12 +9,11 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicBool, AtomicU64};
 use std::time::Duration;
 
-use antfarm_model::ResourceUsage;
 use rustix::time::{ClockId, clock_gettime};
 use tokio::sync::oneshot;
 
 use super::Context;
-use crate::attempt::{Allocation, Exit, ExitReport, Measurement, WorkerEnd};
+use crate::attempt::{Ended, Exit, Measurement, Start};
 use crate::cgroup::AttemptGroup;
 use crate::keeper::server::shortage::{KillCause, Program};
 use crate::process::{Backoff, TreeMemory, kill_descendants};
@@ -48,9 +47,9 @@ struct Pace {
 
 impl<'a> Meter<'a> {
     /// `dir` is the working directory that the keeper has provided.
-    pub(super) fn new(context: &'a Context, dir: &Path) -> Self {
-        let limit = context.options.allocation.as_deref().and_then(Allocation::memory_limit);
-        let program = Arc::new(Program::new(limit, dir, context.options.cwd.clone(), context.env.wall_ms()));
+    pub(super) fn new(start: &Start, context: &'a Context, dir: &Path) -> Self {
+        let limit = start.memory_limit();
+        let program = Arc::new(Program::new(limit, dir, start.cwd.clone(), context.env.wall_ms()));
         Self { context, limit, program, peak_bytes: AtomicU64::new(0), has_killed: AtomicBool::new(false) }
     }
 
@@ -128,10 +127,10 @@ impl<'a> Meter<'a> {
     }
 
     /// Replaces the exit of a program that was killed in a shortage. Its effect is unknown, as after any signal.
-    pub(super) fn explain(&self, report: ExitReport) -> ExitReport {
-        match self.killed_for().and_then(KillCause::message) {
-            Some(message) => ExitReport { exit: Exit::Worker(WorkerEnd::Unanswered(message)), ..report },
-            None => report,
+    pub(super) fn explain(&self, ended: Ended) -> Ended {
+        match self.killed_for() {
+            Some(KillCause::Shortage(shortage)) => Ended { exit: Exit::Shortage(shortage), ..ended },
+            Some(KillCause::OwnLimit) | None => ended,
         }
     }
 
@@ -141,16 +140,14 @@ impl<'a> Meter<'a> {
 
     /// Combines the samples with what the sentry and the cgroup have counted. Returns `None` if the program did not
     /// start, or its sentry was lost for another reason than the limit.
-    pub(super) fn finish(&self, reaped: Option<ResourceUsage>) -> Option<Measurement> {
+    pub(super) fn finish(&self, reaped: Option<Measurement>) -> Option<Measurement> {
         let group = self.context.group.as_ref().map(AttemptGroup::usage).unwrap_or_default();
         let out_of_memory = self.killed_for() == Some(KillCause::OwnLimit) || group.out_of_memory;
-        let reaped = reaped.or(out_of_memory.then_some(group))?;
-        Some(Measurement {
-            cpu_ms: reaped.cpu_ms.max(group.cpu_ms),
-            run_ms: reaped.run_ms,
-            peak_memory_bytes: self.raise_peak(reaped.peak_memory_bytes).max(group.peak_memory_bytes),
-            killed_at_bytes: self.limit.filter(|_| out_of_memory),
-        })
+        let mut total = reaped.or(out_of_memory.then(Measurement::default))?;
+        total.cpu_ms = total.cpu_ms.max(group.cpu_ms);
+        total.peak_memory_bytes = self.raise_peak(total.peak_memory_bytes).max(group.peak_memory_bytes);
+        total.killed_at_bytes = self.limit.filter(|_| out_of_memory);
+        Some(total)
     }
 }
 

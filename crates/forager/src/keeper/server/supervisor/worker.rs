@@ -18,7 +18,7 @@ use tokio::sync::mpsc;
 
 use super::meter::{Meter, on_thread};
 use super::{Context, Report, Sentry, create_group, reuse_or_spawn, secrets_of, shut_down, watch};
-use crate::attempt::{ExitReport, Start, WorkerBundle};
+use crate::attempt::{Ended, Start, WorkerBundle};
 use crate::cgroup::AttemptGroup;
 use crate::keeper::server::call::Call;
 use crate::keeper::server::stop::Stopper;
@@ -36,14 +36,14 @@ const VARIABLES: [(&str, &str); 2] = [("ANTFARM_REQUEST_FD", "3"), ("ANTFARM_REP
 pub(in crate::keeper::server) enum WorkerEvent {
     /// The worker has started, and takes its first request.
     Ready,
-    /// The request of an attempt with a rate limit is queued, and is written next.
+    /// The request of an attempt that reports its start at once is queued, and is written next.
     RequestQueued,
     /// The attempt has ended with all processes that it started, and the worker lives on.
-    Replied(ExitReport),
+    Replied(Ended),
     /// None of the worker's processes remains. This is the last event.
     Exited {
         /// The end of the worker's attempt. `None` if it had none, or died idle without reading the request.
-        report: Option<ExitReport>,
+        report: Option<Ended>,
         /// Whether the worker failed before it read its first request.
         crashed: bool,
     },
@@ -58,7 +58,7 @@ pub(in crate::keeper::server) struct WorkerCalls {
 
 /// Runs a worker to its end. Returns the sentry if it can be reused.
 pub(super) async fn supervise_worker(
-    start: Start,
+    start: Box<Start>,
     context: Context,
     calls: WorkerCalls,
     mut sentry: Option<Sentry>,
@@ -73,8 +73,7 @@ pub(super) async fn supervise_worker(
         context.work_dirs.release(dir).await;
         exited
     };
-    let not_started =
-        |reason| WorkerEvent::Exited { report: Some(ExitReport::not_started(reason, None)), crashed: true };
+    let not_started = |reason| WorkerEvent::Exited { report: Some(Ended::not_started(reason, None)), crashed: true };
     let event = exited.await.unwrap_or_else(not_started);
     // The receiver is dropped only when the keeper exits.
     let _ = context.reports.send((name, Report::Worker(event))).await;
@@ -84,7 +83,7 @@ pub(super) async fn supervise_worker(
 /// Takes the `idle` sentry, and leaves a reusable one there. The error is the reason why the worker was not started, for
 /// the user.
 async fn run(
-    mut start: Start,
+    mut start: Box<Start>,
     context: &Context,
     dir: &Path,
     WorkerCalls { first, inbox, stopper }: WorkerCalls,
@@ -95,8 +94,8 @@ async fn run(
         let unpacked = on_thread(move || unpack(&bundle, &dir)).await;
         unpacked.map_err(|error| format!("cannot unpack the graph's files for a worker: {error}"))?;
     }
-    create_group(context).map_err(|error| error.to_string())?;
-    let (secrets, meter) = (secrets_of(&start, context), Meter::new(context, dir));
+    create_group(&start, context).map_err(|error| error.to_string())?;
+    let (secrets, meter) = (secrets_of(&start), Meter::new(&start, context, dir));
     let (link, ends) = Link::open(&secrets).map_err(|error| format!("cannot create the worker's pipes: {error}"))?;
     let mut sentry = reuse_or_spawn(idle.take(), context, dir)?;
     start.command.splice(..0, REDIRECT.map(str::to_owned));

@@ -7,7 +7,7 @@ use antfarm_model::OutputFormat;
 
 use super::link::{MAX_LINE_BYTES, Received};
 use super::messages::{self, Failure, Reply, Violation};
-use crate::attempt::{Exit, ExitReport, WorkerEnd, excerpt};
+use crate::attempt::{Ended, Exit, WorkerEnd, excerpt};
 use crate::config::OnMasked;
 use crate::keeper::server::call::Call;
 use crate::keeper::server::supervisor::mask::{Secrets, StreamEnd};
@@ -34,11 +34,11 @@ pub(super) fn of_start(received: Received, secrets: &Secrets) -> Result<(), Opti
 }
 
 /// Returns the report, and whether the worker may take another attempt. Returns `None` if it has closed its pipe.
-pub(super) fn of_reply(received: Received, id: u64, call: &Call, secrets: &Secrets) -> Option<(ExitReport, bool)> {
-    let report = |end| ExitReport::without_output(Exit::Worker(end), None);
+pub(super) fn of_reply(received: Received, id: u64, call: &Call, secrets: &Secrets) -> Option<(Ended, bool)> {
+    let report = |end| Ended::without_output(Exit::Worker(end), None);
     let line = match received {
         Received::Line(line) => line,
-        Received::TooLong => return Some((ExitReport { too_large: true, ..report(WorkerEnd::Result) }, false)),
+        Received::TooLong => return Some((Ended { too_large: true, ..report(WorkerEnd::Result) }, false)),
         Received::Closed => return None,
     };
     let Reply { result, retire } = match messages::reply(&line, id) {
@@ -52,7 +52,7 @@ pub(super) fn of_reply(received: Received, id: u64, call: &Call, secrets: &Secre
             let Captured { bytes: output, too_large, masked } = output.finish(StreamEnd::Complete);
             let is_refused = masked && (call.on_masked == OnMasked::Fail || !messages::is_json(&output));
             let masked = masked.then_some(call.on_masked);
-            (ExitReport { output, too_large, masked, ..report(WorkerEnd::Result) }, !too_large && !is_refused)
+            (Ended { output, too_large, masked, ..report(WorkerEnd::Result) }, !too_large && !is_refused)
         }
         Err(Failure { message, status, retry }) => {
             (report(WorkerEnd::Error { message: shown(message.as_bytes(), secrets), status, retry }), false)
@@ -71,7 +71,7 @@ pub(super) async fn has_outputs(call: Arc<Call>) -> bool {
 /// then did not exit by itself.
 pub(super) fn of_exit(exit: Exit, was_killed: bool, is_delivered: bool) -> Exit {
     let how = match exit {
-        Exit::NotStarted(_) | Exit::Worker(_) | Exit::Unknown | Exit::NoSlot => return exit,
+        Exit::NotStarted(_) | Exit::Worker(_) | Exit::Unknown | Exit::NoSlot | Exit::Shortage(_) => return exit,
         Exit::Code(_) | Exit::Signal(_) if was_killed => "closed file descriptor 3 or 4".to_owned(),
         Exit::Signal(_) if is_delivered => return exit,
         Exit::Code(code) => format!("exited with status {code}"),

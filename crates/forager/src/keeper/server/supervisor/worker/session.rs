@@ -10,13 +10,13 @@ use tokio::sync::mpsc;
 use super::link::{Link, Received};
 use super::usage::Usage;
 use super::{WorkerEvent, messages, outcome};
-use crate::attempt::{Exit, ExitReport, StopCause};
+use crate::attempt::{Ended, Exit, StopCause};
 use crate::keeper::Deadlines;
 use crate::keeper::server::call::Call;
 use crate::keeper::server::stop::Stopper;
 use crate::keeper::server::supervisor::mask::Secrets;
 use crate::keeper::server::supervisor::meter::Meter;
-use crate::keeper::server::supervisor::{Context, FinalReport, Report};
+use crate::keeper::server::supervisor::{Context, Report};
 use crate::keeper::server::work_dirs::WorkDir;
 use crate::process::WorkerTree;
 
@@ -43,7 +43,7 @@ pub(super) struct Session<'a> {
     /// The current attempt's directory, unless the forager provides one.
     dir: Option<WorkDir>,
     /// The current attempt's end, once that is known.
-    report: Option<ExitReport>,
+    report: Option<Ended>,
 }
 
 /// How a worker is ended.
@@ -63,7 +63,7 @@ impl<'a> Session<'a> {
         first: Arc<Call>,
     ) -> Self {
         link.begin(first.log.clone());
-        let usage = Usage::new(meter, context.options.allocation.is_some(), context.env.monotonic());
+        let usage = Usage::new(meter, first.kind.allocation.is_some(), context.env.monotonic());
         let (name, call) = (first.attempt, Some(first));
         Self { context, stopper, secrets, link, meter, usage, name, call, id: 1, dir: None, report: None }
     }
@@ -114,14 +114,14 @@ impl<'a> Session<'a> {
         };
         self.meter.program().begin_call(dir);
         self.link.send(messages::request(self.id, &call.args, dir, &call.details.variables));
-        if call.has_rate {
+        if call.reports_start {
             let queued = (self.name, Report::Worker(WorkerEvent::RequestQueued));
             self.context.reports.send(queued).await.map_err(|_| Ending::Kill)?;
         }
         let received = self.link.next().await;
         let (report, may_continue) = outcome::of_reply(received, self.id, &call, self.secrets).ok_or(Ending::Exit)?;
         let stopped = self.interruption();
-        self.report = Some(ExitReport { stopped, ..report });
+        self.report = Some(Ended { stopped, ..report });
         let may_continue = may_continue && stopped.is_none() && !self.link.is_sending();
         if may_continue && (!call.details.kills_on_failure || outcome::has_outputs(call).await) {
             Ok(())
@@ -138,9 +138,9 @@ impl<'a> Session<'a> {
         self.release_dir().await;
         // Nothing is awaited between taking the report and sending it, so the worker's exit cannot lose it.
         let permit = self.context.reports.reserve().await.map_err(|_| Ending::Kill)?;
-        let (call, report) = self.call.take().zip(self.report.take()).expect("the worker has replied to a call");
+        let (_, report) = self.call.take().zip(self.report.take()).expect("the worker has replied to a call");
         self.link.end();
-        let report = ExitReport { log: call.log.borrow().end(), measurement, ..report };
+        let report = Ended { measurement, ..report };
         self.meter.program().end_call();
         permit.send((self.name, Report::Worker(WorkerEvent::Replied(report))));
         Ok(())
@@ -162,7 +162,7 @@ impl<'a> Session<'a> {
     }
 
     fn fail(&mut self, exit: Exit) -> Ending {
-        self.report = Some(ExitReport::without_output(exit, self.interruption()));
+        self.report = Some(Ended::without_output(exit, self.interruption()));
         Ending::Kill
     }
 
@@ -177,7 +177,7 @@ impl<'a> Session<'a> {
     }
 
     /// Returns the worker's last event, once none of its processes remains.
-    pub(super) async fn finish(mut self, last: Option<FinalReport>) -> WorkerEvent {
+    pub(super) async fn finish(mut self, last: Option<Ended>) -> WorkerEvent {
         self.link.end();
         let is_delivered = self.link.is_delivered();
         // A worker's first attempt is never passed on, so an attempt starts at most one worker.
@@ -188,23 +188,23 @@ impl<'a> Session<'a> {
         WorkerEvent::Exited { report, crashed }
     }
 
-    fn last_report(&mut self, call: &Call, last: Option<FinalReport>, is_delivered: bool) -> ExitReport {
-        let FinalReport { exit, stopped: was_killed, usage } =
-            last.unwrap_or(FinalReport { exit: Exit::Unknown, stopped: false, usage: None });
+    fn last_report(&mut self, call: &Call, last: Option<Ended>, is_delivered: bool) -> Ended {
+        let last = last.unwrap_or_default();
+        let (was_killed, reaped) = (last.stopped.is_some(), last.measurement);
         let report = self.report.take().unwrap_or_else(|| {
             // A sentry also stops its worker by itself, after a suspension or if a renewal reaches it too late.
             let was_due = self.context.env.boot_time() >= self.stopper.schedule().deadlines().stop_at;
             let stopped = self.interruption().or((was_killed && !was_due).then_some(StopCause::Interrupted));
             let reply = outcome::of_reply(self.link.last(), self.id, call, self.secrets).filter(|_| is_delivered);
             match reply {
-                Some((report, _)) => ExitReport { stopped, ..report },
-                None => ExitReport::without_output(outcome::of_exit(exit, was_killed, is_delivered), stopped),
+                Some((report, _)) => Ended { stopped, ..report },
+                None => Ended { exit: outcome::of_exit(last.exit, was_killed, is_delivered), stopped, ..last },
             }
         });
         if !is_delivered && report.stopped.is_some() {
             call.log.send_modify(|log| log.push(NEVER_READY));
         }
-        let measurement = self.usage.at_exit(usage, self.context.env.monotonic());
-        self.meter.explain(ExitReport { log: call.log.borrow().end(), ..report }.measured(measurement))
+        let measurement = self.usage.at_exit(reaped, self.context.env.monotonic());
+        self.meter.explain(report).measured(measurement)
     }
 }

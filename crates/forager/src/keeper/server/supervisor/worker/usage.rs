@@ -2,8 +2,6 @@
 
 use std::time::Duration;
 
-use antfarm_model::ResourceUsage;
-
 use crate::attempt::Measurement;
 use crate::keeper::server::supervisor::meter::Meter;
 use crate::process::WorkerTree;
@@ -49,16 +47,11 @@ impl<'a> Usage<'a> {
             return None;
         }
         let peak_memory_bytes = self.meter.sample_briefly(sentry).await;
-        Some(
-            self.share(
-                Measurement { cpu_ms: self.cpu_ms(tree), run_ms: 0, peak_memory_bytes, killed_at_bytes: None },
-                now,
-            ),
-        )
+        Some(self.share(Measurement { cpu_ms: self.cpu_ms(tree), peak_memory_bytes, ..Measurement::default() }, now))
     }
 
     /// Measures a worker's last attempt. Its peak is that of the worker's whole life.
-    pub(super) fn at_exit(&self, reaped: Option<ResourceUsage>, now: Duration) -> Option<Measurement> {
+    pub(super) fn at_exit(&self, reaped: Option<Measurement>, now: Duration) -> Option<Measurement> {
         self.meter.finish(reaped).map(|total| self.share(total, now))
     }
 

@@ -11,14 +11,14 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
-use antfarm_model::ResourceUsage;
-use antfarm_protocol::{AttemptRef, Outcome};
+use antfarm_protocol::AttemptRef;
+use antfarm_protocol::session::{Details, Ending};
 use serde::{Deserialize, Serialize};
 use tokio::sync::mpsc;
 
 pub(crate) use allocation::{Allocation, GPU_VARIABLE};
 pub(crate) use exit::{excerpt, failure, interpret_exit};
-pub(crate) use log::{Log, LogRequest, Slice, at_level};
+pub(crate) use log::{Log, LogRequest, Slice};
 pub(crate) use program::{Ended, Exit, ExitRules, Measurement, SIGKILL, Shortage, Start};
 pub(crate) use worker::{WorkerBundle, WorkerCall, WorkerEnd, WorkerLimits};
 
@@ -34,10 +34,8 @@ pub(crate) enum AttemptEvent {
         end: End,
         /// The program's log. Empty for a built-in tool.
         log: Log,
-        /// Whether masking secrets changed the program's standard output.
-        masked: bool,
         /// `None` for a built-in tool, and for a program that was not measured.
-        usage: Option<ResourceUsage>,
+        details: Option<Arc<Details>>,
     },
     /// The keeper's reply to a log request. `slice` is `None` if the keeper does not have the attempt.
     LiveLog { request: LogRequest, slice: Option<Slice> },
@@ -51,14 +49,14 @@ pub(crate) enum AttemptEvent {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum End {
     /// The attempt ended without being stopped.
-    Finished(Outcome),
+    Finished(Ending),
     /// The attempt waited in the keeper for a slot, and never began.
     NoSlot,
     /// The forager stopped the attempt, after a cancellation, an expired lease or a shutdown request.
     Stopped {
         cause: StopCause,
         /// The outcome, if the program still exited with a status instead of being killed by a signal.
-        own: Option<Outcome>,
+        own: Option<Ending>,
     },
 }
 

@@ -16,10 +16,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use antfarm_env::Env;
-use antfarm_protocol::{
-    AttemptRef, DiskReport, Extension, ForagerStore, Grace, LogRead, Outcome, QueenMessage, StoreStatus, Welcome,
-    WorkerReport,
-};
+use antfarm_protocol::session::ToForager;
+use antfarm_protocol::{AttemptRef, DiskReport, ForagerStore, LogRead, StoreStatus, Welcome, WorkerReport};
 use antfarm_storage::{DataFolderLock, QueueLength, StorageError};
 use tokio::sync::{Notify, mpsc, watch};
 
@@ -207,7 +205,7 @@ impl EventLoop {
     fn report_workers(&mut self) {
         if self.workers.has_changed().unwrap_or(false) {
             let report = self.workers.borrow_and_update().clone();
-            if report.is_some_and(|report| !self.cluster.sessions().try_send_to_leader(Extension::Workers(report))) {
+            if report.is_some_and(|report| !self.cluster.sessions().try_send_to_leader(report)) {
                 self.workers.mark_changed();
             }
         }
@@ -215,7 +213,7 @@ impl EventLoop {
 
     fn report_disk(&mut self, has_changed: bool) {
         if has_changed || self.disk == DiskReporting::Due {
-            let report = Extension::Disk(DiskReport { full: self.attempts.is_disk_full() });
+            let report = DiskReport { full: self.attempts.is_disk_full() };
             let is_sent = self.cluster.sessions().try_send_to_leader(report);
             self.disk = if is_sent { DiskReporting::Sent } else { DiskReporting::Due };
         }
@@ -228,7 +226,7 @@ impl EventLoop {
                     // Report the longest recent lease, so that a restored cluster knows how long the leases granted
                     // before the restore may last.
                     if let Some(longest) = self.attempts.longest_lease() {
-                        self.cluster.sessions().reply(session, Extension::LongestLease(longest));
+                        self.cluster.sessions().reply(session, longest);
                     }
                     self.cluster.send_hello(
                         session,
@@ -244,38 +242,48 @@ impl EventLoop {
                     }
                 }
             }
-            Event::Extension { session, extension } => {
-                if self.cluster.sessions().is_open(session) {
-                    self.handle_extension(session, extension);
-                }
-            }
             Event::Closed { session } => self.cluster.sessions().remove(session),
         }
         Ok(())
     }
 
-    fn handle_message(&mut self, session: SessionNo, message: QueenMessage) -> Result<(), StorageError> {
-        let Self { cluster, attempts, logs, shutdown, .. } = self;
+    fn handle_message(&mut self, session: SessionNo, message: ToForager) -> Result<(), StorageError> {
+        let Self { cluster, attempts, logs, exchange, shutdown, .. } = self;
         match message {
-            QueenMessage::Welcome(welcome) => self.handle_welcome(session, &welcome)?,
-            QueenMessage::HeartbeatAck(ack) => {
+            ToForager::Welcome(welcome) => self.handle_welcome(session, &welcome)?,
+            ToForager::HeartbeatAck(ack) => {
                 let sent_at = cluster.sessions().heartbeat_answered(session, ack.sequence);
                 if let (Some(lease_ms), Some(sent_at)) = (ack.epoch.and(ack.incarnation).and(ack.lease_ms), sent_at) {
                     attempts.renew_lease(sent_at, lease_ms, cluster)?;
                 }
             }
-            QueenMessage::Assign(assign) => {
+            ToForager::Assign(assign) => {
                 cluster.log_assignment(assign.epoch);
                 attempts.assign(assign, shutdown.is_draining(), cluster)?;
             }
-            QueenMessage::Cancel(cancel) => attempts.cancel(&cancel, cluster)?,
-            QueenMessage::Recall(recall) => attempts.return_queued(&recall.attempts, cluster)?,
-            QueenMessage::Confirmed(confirmed) => attempts.confirm(&confirmed.attempts)?,
-            QueenMessage::LogRequest(read) => {
+            ToForager::Cancel(cancel) => attempts.cancel(&cancel, cluster)?,
+            ToForager::Recall(recall) => attempts.return_queued(&recall.attempts, cluster)?,
+            ToForager::Confirmed(confirmed) => attempts.confirm(&confirmed.attempts)?,
+            ToForager::ReadLog(LogRead { request, attempt, offset }) => {
+                let request = LogRequest { session, number: request, offset: Some(offset) };
+                logs.read(attempt, request, attempts.table(), cluster.sessions());
+            }
+            ToForager::ReadLogTail(read) => {
                 let request = LogRequest { session, number: read.request, offset: None };
                 logs.read(read.attempt, request, attempts.table(), cluster.sessions());
             }
-            QueenMessage::Refused(refused) => {
+            ToForager::ReadHistory(read) => cluster.sessions().reply(session, attempts.recorder().history().read(read)),
+            ToForager::Limits(limits) if limits.epoch >= cluster.epoch() => {
+                attempts.set_result_limit(limits.result_bytes as usize);
+            }
+            ToForager::Store(store) if store.epoch >= cluster.epoch() => {
+                attempts.files().expect_marker(store.marker);
+                exchange.report_store();
+            }
+            ToForager::Limits(_) | ToForager::Store(_) => {} // from a former leader
+            ToForager::BundleChunk(chunk) => exchange.chunk_received(chunk),
+            ToForager::InputsPage(page) => exchange.page_received(page),
+            ToForager::Refused(refused) => {
                 let queen = cluster.sessions().address(session).map(tracing::field::display);
                 tracing::warn!(queen, reason = %refused.reason, "the queen refused the registration");
                 cluster.sessions().remove(session);
@@ -313,41 +321,6 @@ impl EventLoop {
         Ok(())
     }
 
-    /// Handles a message that was added in protocol level 2 or later. Idempotency keys, disconnect graces, files and
-    /// requests are accepted without an epoch check, because they are the same under every leader.
-    fn handle_extension(&mut self, session: SessionNo, extension: Extension) {
-        let Self { cluster, attempts, logs, exchange, .. } = self;
-        if let Extension::LogRead(LogRead { request, attempt, offset }) = extension {
-            let request = LogRequest { session, number: request, offset: Some(offset) };
-            logs.read(attempt, request, attempts.table(), cluster.sessions());
-        } else if let Extension::HistoryRead(read) = extension {
-            cluster.sessions().reply(session, Extension::HistoryChunk(attempts.recorder().history().read(read)));
-        } else if let Extension::Limits(limits) = extension
-            && limits.epoch >= cluster.epoch()
-        {
-            attempts.set_result_limit(limits.result_bytes as usize);
-        } else if let Extension::Keys(sent) = extension {
-            attempts.add_keys(sent.keys);
-        } else if let Extension::Grace(Grace { attempt, grace_ms }) = extension {
-            attempts.add_grace(attempt, grace_ms);
-        } else if let Extension::ClusterStore(store) = extension
-            && store.epoch >= cluster.epoch()
-        {
-            attempts.files().expect_marker(store.marker);
-            exchange.report_store();
-        } else if let Extension::Files(files) = extension {
-            attempts.add_files(*files);
-        } else if let Extension::Resources(request) = extension {
-            attempts.add_request(request);
-        } else if let Extension::NeedsSlot(marked) = extension {
-            attempts.require_slots(marked);
-        } else if let Extension::BundleChunk(chunk) = extension {
-            exchange.chunk_received(chunk);
-        } else if let Extension::InputsPage(page) = extension {
-            exchange.page_received(page);
-        }
-    }
-
     fn handle_files_event(&mut self, event: FilesEvent) -> Result<(), StorageError> {
         let Self { cluster, attempts, logs, exchange, .. } = self;
         match event {
@@ -371,11 +344,11 @@ impl EventLoop {
         let Self { cluster, attempts, logs, exchange, .. } = self;
         match event {
             AttemptEvent::Process(process) => attempts.process_started(attempt, process)?,
-            AttemptEvent::Ended { end, log, masked, usage } => {
-                let is_success = matches!(end, End::Finished(Outcome::Succeeded { .. }));
+            AttemptEvent::Ended { end, log, details } => {
+                let is_success = matches!(&end, End::Finished(ending) if ending.is_success());
                 let is_program = attempts.table().find(&attempt).is_none_or(Running::outlives_forager);
                 logs.ended(attempt, log, is_success, is_program);
-                attempts.ended(attempt, end, masked, usage, cluster)?;
+                attempts.ended(attempt, end, details, cluster)?;
                 if attempts.table().find(&attempt).is_some_and(Running::is_uploading) {
                     exchange.report_transfers();
                 }

@@ -22,7 +22,8 @@ use std::sync::Arc;
 
 use antfarm_env::Env;
 use antfarm_model::{Name, Outputs, StoreMarker};
-use antfarm_protocol::{AttemptRef, ForagerStore, Outcome, TaskFiles};
+use antfarm_protocol::session::{Failure, Files as AttemptFiles};
+use antfarm_protocol::{AttemptRef, ForagerStore};
 use antfarm_store::{Cache, Store};
 use tokio::sync::mpsc;
 
@@ -38,7 +39,7 @@ use leader::Leader;
 pub(crate) use leader::Request;
 use store_check::StoreCheck;
 pub(crate) use transfer::Transfer;
-pub(crate) use upload::{ProgramSuccess, WantedOutputs};
+pub(crate) use upload::WantedOutputs;
 
 /// The subdirectory of the data directory for the cache and the private directories.
 pub(crate) const FILES_DIR: &str = "files";
@@ -52,8 +53,8 @@ pub(crate) enum FilesEvent {
     StoreChecked(ForagerStore),
     /// An attempt's bundle and inputs are in its private directory, or will never be.
     Downloaded(AttemptRef, Result<(), DownloadFailure>),
-    /// An attempt's outputs are in the store, or the attempt has failed with this outcome.
-    Uploaded(AttemptRef, Result<Outputs, Outcome>),
+    /// An attempt's outputs are in the store, or the attempt has failed.
+    Uploaded(AttemptRef, Result<Outputs, Failure>),
 }
 
 /// Starts transfers, and owns the private directories.
@@ -125,21 +126,28 @@ impl Files {
     ///
     /// A persistent attempt's bundle goes into an archive instead, and it has a private directory only for inputs and
     /// outputs. Returns `None` if that leaves nothing to do.
-    pub(crate) fn download(&mut self, mut files: TaskFiles, graph: &Name, is_persistent: bool) -> Option<Transfer> {
+    pub(crate) fn download(
+        &mut self,
+        attempt: AttemptRef,
+        mut files: AttemptFiles,
+        graph: &Name,
+        is_persistent: bool,
+    ) -> Option<Transfer> {
         let is_ready = is_persistent && self.are_ready_for_worker(&files);
         let digest = files.bundle.filter(|_| is_persistent);
-        let mut archive = digest.map(|digest| self.archives.reserve(&self.context.env, files.attempt, digest));
+        let mut archive = digest.map(|digest| self.archives.reserve(&self.context.env, attempt, digest));
         if archive.take_if(|archive| archive.is_written()).is_some() {
             files.bundle = None;
         }
-        let directory = (!is_persistent || needs_directory(&files)).then(|| self.directories.reserve(files.attempt));
-        (!is_ready)
-            .then(|| download::start(Arc::clone(&self.context), files, graph.clone(), Target { directory, archive }))
+        let directory = (!is_persistent || files.needs_directory()).then(|| self.directories.reserve(attempt));
+        (!is_ready).then(|| {
+            download::start(Arc::clone(&self.context), attempt, files, graph.clone(), Target { directory, archive })
+        })
     }
 
     /// Whether [`download`](Self::download) has nothing to do for a persistent attempt.
-    pub(crate) fn are_ready_for_worker(&self, files: &TaskFiles) -> bool {
-        !needs_directory(files) && files.bundle.is_none_or(|digest| self.archives.has(digest))
+    pub(crate) fn are_ready_for_worker(&self, files: &AttemptFiles) -> bool {
+        !files.needs_directory() && files.bundle.is_none_or(|digest| self.archives.has(digest))
     }
 
     /// The bundle of a persistent attempt whose download has ended.
@@ -193,9 +201,4 @@ impl Files {
         self.directories.remove(self.archives.take_unused(0));
         self.directories.flush().await;
     }
-}
-
-/// Whether the attempt has inputs or outputs, which are exchanged through its private directory.
-pub(crate) fn needs_directory(files: &TaskFiles) -> bool {
-    files.has_inputs || !files.outputs.is_empty()
 }

@@ -9,8 +9,7 @@ use std::sync::atomic::AtomicU64;
 use std::time::Duration;
 
 use antfarm_env::{Env, Net};
-use antfarm_model::{Limits, Name, Resources};
-use antfarm_protocol::{Extension, ForagerResources};
+use antfarm_model::{Limits, Name};
 use antfarm_storage::{DataFolderLock, Disk};
 use futures_util::future::BoxFuture;
 use tokio::sync::{Notify, mpsc, oneshot, watch};
@@ -183,8 +182,9 @@ impl Forager {
         );
         let logs = AttemptLogs::new(logs, keeper.clone());
         let runner = Runner::new(context, keeper, attempt_events);
-        let lease = Lease::inherited(lease, graces, Suspension::since(env.boot_time(), env.monotonic()));
-        let attempts = Attempts::new(config, &options, tools, (runner, files), recorder, (lease, held), journaled);
+        let lease = Lease::inherited(lease, Suspension::since(env.boot_time(), env.monotonic()));
+        let attempts =
+            Attempts::new(config, &options, tools, (runner, files), recorder, (lease, graces, held), journaled);
         let event_loop = EventLoop::new(env.clone(), cluster, attempts, logs, status_out);
         let (ending, ended) = oneshot::channel();
         let probes = Arc::new(Notify::new());
@@ -280,21 +280,11 @@ fn session_context(
         retry_now: Notify::new(),
         level: level.protocol_level(),
         goodbye: std::sync::OnceLock::new(),
-        announcements: session::labels_message(&config.labels).into_iter().chain(capacity(options, level)).collect(),
+        profile: session::profile(config, options, level.protocol_level()),
         refused: watch::Sender::default(),
         reachability: std::sync::Mutex::default(),
         routes: std::sync::Mutex::default(),
     }
-}
-
-/// The message with the forager's capacity, if it has one and its keeper can honor requests.
-fn capacity(options: &ForagerOptions, level: KeeperLevel) -> Option<Extension> {
-    let (capacity, enforcement) =
-        (options.resources.amounts().or(&Resources::default()), options.enforcement_in_force());
-    (level >= KeeperLevel::Workers && !capacity.is_empty()).then(|| {
-        tracing::info!(enforcement = enforcement.as_str(), "capacity: {capacity}");
-        Extension::Capacity(ForagerResources { capacity, enforcement })
-    })
 }
 
 fn system(what: &'static str, source: io::Error) -> StartError {

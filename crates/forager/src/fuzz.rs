@@ -5,13 +5,13 @@ use antfarm_model::{
     ContentDigest, CostClass, EffectClass, Fence, FilePattern, GraphNo, Incarnation, Namespace, NodeNo, ObjectKey,
     Outputs, ResourceUsage,
 };
-use antfarm_protocol::{AttemptRef, FailureKind, ForagerMessage, JsonText, MAX_ATTEMPTS, Outcome, RejectReason};
+use antfarm_protocol::session::{AttemptEnd, Details, Ending, Failure};
+use antfarm_protocol::{AttemptRef, FailureKind, ForagerMessage, JsonText, MAX_ATTEMPTS, RejectReason};
 
 use crate::config::{ForagerConfig, QueenAddress};
-use crate::files::{ProgramSuccess, WantedOutputs};
+use crate::files::WantedOutputs;
 use crate::journal::{JournalState, Record, Registration, decode, encode};
 use crate::process::ProcessMark;
-use crate::report::Report;
 use crate::{binding_file, epoch_file};
 
 pub(crate) const FOLDER: &str = env!("CARGO_MANIFEST_DIR");
@@ -30,10 +30,17 @@ fn attempt(fence: u64) -> AttemptRef {
 }
 
 fn records() -> Vec<Record> {
-    let succeeded = Outcome::Succeeded { result: JsonText::new("[1, {}]").expect("it is JSON") };
-    let failed = Outcome::Failed { kind: FailureKind::Exit, message: "exit code 1".into() };
+    let succeeded = Ending::success(JsonText::new("[1, {}]").expect("it is JSON"));
+    let failed = Ending::Failed(Failure { kind: FailureKind::Exit, message: "exit code 1".into(), permanent: true });
     let usage = Some(ResourceUsage { cpu_ms: 1, run_ms: 2, peak_memory_bytes: 3, out_of_memory: true });
-    let (namespace, success) = (Namespace([1, 2]), ProgramSuccess { result: JsonText::null(), masked: true, usage });
+    let details = Details { usage, ..Details::default() };
+    let newer = Details { unknown: [("new".to_owned(), 1.into())].into(), ..details.clone() };
+    let namespace = Namespace([1, 2]);
+    let success = |outputs| AttemptEnd {
+        attempt: attempt(6),
+        ending: Ending::Succeeded { result: JsonText::null(), masked: true, outputs },
+        details: Some(newer.clone().into()),
+    };
     let patterns = ["a", "b/*"].map(|pattern| FilePattern::new(pattern).expect("it is a pattern")).into();
     let key = ObjectKey { namespace, graph: GraphNo(300), node: NodeNo(2), index: 3, fence: Fence(6) };
     let outputs = Outputs { key, listing: ContentDigest([7; 32]), files: 1, bytes: 6 };
@@ -41,15 +48,15 @@ fn records() -> Vec<Record> {
         Record::Registered(Registration { incarnation: Incarnation(4), boot_id: "0000-aaaa".into() }),
         Record::Started { attempt: attempt(1), mark: 1 << 60, class: CostClass::Io, effects: EffectClass::Guarded },
         Record::Process { attempt: attempt(1), process: ProcessMark { id: 7, started_ticks: 9 } },
-        Record::Ended(vec![Report::result(attempt(1), succeeded)]),
-        Record::Ended(vec![Report::result(attempt(2), failed).with_usage(usage)]),
-        Record::Ended(vec![Report::cancelled(attempt(3), true)]),
-        Record::Ended(vec![Report::rejected(attempt(4), RejectReason::NoSlot)]),
-        Record::Ended(vec![Report::returned(attempt(5))]),
+        Record::Ended(vec![AttemptEnd::new(attempt(1), succeeded)]),
+        Record::Ended(vec![AttemptEnd { attempt: attempt(2), ending: failed, details: Some(details.into()) }]),
+        Record::Ended(vec![AttemptEnd::new(attempt(3), Ending::Cancelled { started: true })]),
+        Record::Ended(vec![AttemptEnd::new(attempt(4), Ending::Rejected(RejectReason::NoSlot))]),
+        Record::Ended(vec![AttemptEnd::new(attempt(5), Ending::Returned)]),
         Record::Confirmed(vec![attempt(1), attempt(3)]),
         Record::Outputs { attempt: attempt(6), outputs: Box::new(WantedOutputs { namespace, patterns }) },
-        Record::Succeeded { attempt: attempt(6), success: success.clone() },
-        Record::Ended(vec![Report::stored(attempt(6), success, outputs)]),
+        Record::Uploading(success(None)),
+        Record::Ended(vec![success(Some(Box::new(outputs)))]),
     ]
 }
 
@@ -71,7 +78,7 @@ fn fuzzed_journal_batches_are_refused_or_round_trip() {
         // Three input bytes can decode to a record and the reference counts of its `Arc<str>`.
         .takes((GROWTH * size_of::<Record>() + 2 * TEXT_BYTES) / 3)
         // A few input bytes can encode a range of instances, which expands to many reports.
-        .beside(2 * GROWTH * MAX_ATTEMPTS * (size_of::<Report>() + size_of::<ForagerMessage>()))
+        .beside(2 * GROWTH * MAX_ATTEMPTS * (size_of::<AttemptEnd>() + size_of::<ForagerMessage>()))
         .dense(move |elements| written(&(0..elements).map(registered).collect::<Vec<_>>()))
         .run(decode, |_, records| {
             let bytes = written(&records);

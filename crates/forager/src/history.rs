@@ -12,15 +12,14 @@ use std::path::Path;
 use std::sync::Arc;
 
 use antfarm_model::{EffectClass, Fence, Incarnation};
+use antfarm_protocol::session::{Assignment, AttemptEnd, Ending, Failure};
 use antfarm_protocol::{
-    Assign, AttemptRef, Cancelled, FailureKind, ForagerMessage, HistoryChunk, HistoryRead, Outcome, PastAttempt,
-    PastEnd, PastOutcome, PastStart, TaskResult,
+    AttemptRef, FailureKind, HistoryChunk, HistoryRead, PastAttempt, PastEnd, PastOutcome, PastStart,
 };
 use antfarm_storage::{Disk, JournalFile, StorageError};
 use serde::{Deserialize, Serialize};
 
 use crate::journal::{Compaction, JournalState};
-use crate::report::Report;
 
 /// How many ended attempts are kept in each of two lists: one for irrevocable attempts, and one for all others.
 const MAX_ENDED: usize = 16_384;
@@ -136,37 +135,39 @@ impl History {
 
     /// Records an attempt's start. For an irrevocable attempt, the record is durable after the next
     /// [`History::commit`].
-    pub(crate) fn started(&mut self, Assign { attempt, work, .. }: &Assign, now: u64) {
-        let is_irrevocable = work.effects == EffectClass::Irrevocable;
-        let args = work.args.as_str();
+    pub(crate) fn started(&mut self, Assignment { attempt, task, .. }: &Assignment, now: u64) {
+        let is_irrevocable = task.effects == EffectClass::Irrevocable;
+        let args = task.command.args().as_str();
         let args_digest = is_irrevocable.then(|| PastStart::digest(args));
         let args = is_irrevocable.then(|| args[..args.floor_char_boundary(PastStart::MAX_ARGS_BYTES)].into());
         let start = PastStart {
             at: now,
-            graph: work.graph_id.clone(),
-            node: work.node_id.clone(),
-            array: work.array,
+            graph: task.graph_id.clone(),
+            node: task.node_id.clone(),
+            array: task.array,
             args,
             args_digest,
         };
         self.must_sync |= is_irrevocable;
         self.record(Change::Started(PastAttempt {
             attempt: *attempt,
-            effects: work.effects,
+            effects: task.effects,
             start: Some(start),
             end: None,
         }));
     }
 
-    pub(crate) fn ended(&mut self, report: &Report, now: u64) {
-        let attempt = report.attempt();
+    pub(crate) fn ended(&mut self, report: &AttemptEnd, now: u64) {
+        let attempt = report.attempt;
         let Some(past) = self.attempts.get(&(attempt.fence, attempt)) else { return };
         // A result in which secrets were masked is not kept: an operator who accepts it after a restore would store it
         // without the masked flag.
         let is_kept = |result: &&str| {
-            past.effects == EffectClass::Irrevocable && !report.is_masked() && result.len() <= PastEnd::MAX_RESULT_BYTES
+            past.effects == EffectClass::Irrevocable
+                && !report.ending.is_masked()
+                && result.len() <= PastEnd::MAX_RESULT_BYTES
         };
-        let change = outcome_of(report).map_or(Change::NeverRan(attempt), |(outcome, result)| {
+        let change = outcome_of(&report.ending).map_or(Change::NeverRan(attempt), |(outcome, result)| {
             Change::Ended(attempt, PastEnd { at: now, outcome, result: result.filter(is_kept).map(Arc::from) })
         });
         self.record(change);
@@ -272,19 +273,18 @@ fn encode(changes: &[Change]) -> Vec<u8> {
     serde_json::to_vec(changes).expect("names and numbers serialize")
 }
 
-/// Extracts the outcome and the JSON result from a report. Returns `None` if the attempt never ran.
-fn outcome_of(report: &Report) -> Option<(PastOutcome, Option<&str>)> {
-    if let ForagerMessage::Cancelled(Cancelled { started: true, .. }) = report.message() {
-        return Some((PastOutcome::Cancelled, None));
-    }
-    let ForagerMessage::Result(TaskResult { outcome, .. }) = report.message() else { return None };
-    Some(match outcome {
-        Outcome::Succeeded { result } => (PastOutcome::Succeeded, Some(result.as_str())),
-        Outcome::Failed { kind: FailureKind::Signal, .. } | Outcome::Interrupted => (PastOutcome::Interrupted, None),
+/// The outcome and the JSON result of an attempt. Returns `None` if it never ran.
+fn outcome_of(ending: &Ending) -> Option<(PastOutcome, Option<&str>)> {
+    let outcome = match ending {
+        Ending::Succeeded { result, .. } => return Some((PastOutcome::Succeeded, Some(result.as_str()))),
+        Ending::Failed(Failure { kind: FailureKind::Signal, .. }) | Ending::Interrupted => PastOutcome::Interrupted,
         // The program exited with status 0, so it probably had its effect.
-        Outcome::Failed { kind: FailureKind::BadResult | FailureKind::ResultTooLarge, .. } => {
-            (PastOutcome::Unknown, None)
+        Ending::Failed(Failure { kind: FailureKind::BadResult | FailureKind::ResultTooLarge, .. }) => {
+            PastOutcome::Unknown
         }
-        Outcome::Failed { .. } => (PastOutcome::Failed, None),
-    })
+        Ending::Failed(_) => PastOutcome::Failed,
+        Ending::Cancelled { started: true } => PastOutcome::Cancelled,
+        Ending::Cancelled { started: false } | Ending::Rejected(_) | Ending::Returned => return None,
+    };
+    Some((outcome, None))
 }

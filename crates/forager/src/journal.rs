@@ -1,5 +1,6 @@
 //! The journal, which preserves the state of attempts across forager restarts.
 
+mod codec;
 mod compaction;
 mod record;
 mod state;
@@ -7,17 +8,17 @@ mod state;
 use std::path::Path;
 use std::sync::Arc;
 
+use antfarm_protocol::session::AttemptEnd;
 use antfarm_storage::{Disk, JournalFile, StorageError};
 
-pub(crate) use compaction::Compaction;
-use record::MAX_REPORTS;
-pub(crate) use record::Record;
+use codec::MAX_REPORTS;
 #[cfg(test)]
-pub(crate) use record::{decode, encode};
+pub(crate) use codec::{decode, encode};
+pub(crate) use compaction::Compaction;
+pub(crate) use record::Record;
 pub(crate) use state::{JournalState, OpenAttempt, Registration};
 
 use crate::error::StartError;
-use crate::report::Report;
 
 /// The journal is not compacted until it reaches this size, except on a small disk.
 const COMPACT_AFTER_BYTES: u64 = 16 << 20;
@@ -29,7 +30,7 @@ const BUFFER_BYTES: usize = 1 << 20;
 pub(crate) struct Journal {
     file: JournalFile,
     /// Reports that are not in `buffer` yet, so that adjacent ones share a record.
-    reports: Vec<Report>,
+    reports: Vec<AttemptEnd>,
     /// The approximate size of `reports`.
     report_bytes: usize,
     /// The number of reports buffered since the last write, whether or not they are in `buffer` yet.
@@ -49,7 +50,7 @@ impl Journal {
         let (file, batches) = JournalFile::open(disk, path)?;
         let (mut journaled, mut is_released) = (JournalState::default(), true);
         for batch in &batches {
-            for record in record::decode(batch).ok_or(StartError::JournalVersion)? {
+            for record in codec::decode(batch).ok_or(StartError::JournalVersion)? {
                 is_released &= record.is_released();
                 journaled.apply(record).ok_or(StartError::JournalVersion)?;
             }
@@ -74,7 +75,7 @@ impl Journal {
     pub(crate) fn append(&mut self, record: &Record) -> Result<(), StorageError> {
         self.encode_reports();
         self.is_released &= record.is_released();
-        record::encode(record, &mut self.buffer);
+        codec::encode(record, &mut self.buffer);
         if self.buffer.len() > BUFFER_BYTES { self.write() } else { Ok(()) }
     }
 
@@ -85,7 +86,7 @@ impl Journal {
     }
 
     /// Buffers an attempt's final report. After the next commit it survives a process crash.
-    pub(crate) fn append_report(&mut self, report: Report) -> Result<(), StorageError> {
+    pub(crate) fn append_report(&mut self, report: AttemptEnd) -> Result<(), StorageError> {
         self.report_bytes += report.size();
         self.reports.push(report);
         self.batch_reports += 1;
@@ -94,7 +95,7 @@ impl Journal {
     }
 
     /// Buffers an attempt's final report that must also survive a power cut, so the next commit syncs.
-    pub(crate) fn append_report_synced(&mut self, report: Report) -> Result<(), StorageError> {
+    pub(crate) fn append_report_synced(&mut self, report: AttemptEnd) -> Result<(), StorageError> {
         self.must_sync = true;
         self.append_report(report)
     }
@@ -118,7 +119,7 @@ impl Journal {
         self.file.length()
     }
 
-    /// Whether version 0.1.1 can read the journal. A report with outputs follows other records that it cannot read.
+    /// Whether version 0.1.1 can read the journal.
     pub(crate) fn is_released(&self) -> bool {
         self.is_released
     }
@@ -135,7 +136,7 @@ impl Journal {
         let mut is_released = true;
         for record in records {
             is_released &= record.is_released();
-            record::encode(&record, &mut batch);
+            codec::encode(&record, &mut batch);
             if batch.len() > BUFFER_BYTES {
                 batches.push(std::mem::take(&mut batch));
             }
@@ -153,7 +154,9 @@ impl Journal {
     fn encode_reports(&mut self) {
         if !self.reports.is_empty() {
             self.report_bytes = 0;
-            record::encode(&Record::Ended(std::mem::take(&mut self.reports)), &mut self.buffer);
+            let record = Record::Ended(std::mem::take(&mut self.reports));
+            self.is_released &= record.is_released();
+            codec::encode(&record, &mut self.buffer);
         }
     }
 

@@ -38,7 +38,6 @@ mod logs;
 mod process;
 mod recovery;
 mod remove_tree;
-mod report;
 mod runner;
 mod session;
 #[doc(hidden)]

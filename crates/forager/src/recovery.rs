@@ -4,13 +4,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
-use antfarm_protocol::{AttemptRef, Outcome};
+use antfarm_protocol::AttemptRef;
+use antfarm_protocol::session::{AttemptEnd, Ending};
 
 use crate::error::StartError;
 use crate::journal::{Journal, JournalState, OpenAttempt};
 use crate::keeper::{Connection, KeeperKind};
 use crate::process::Leftover;
-use crate::report::Report;
 
 /// Removes from `journaled.open` every attempt that cannot continue. Each of those attempts is journaled as interrupted,
 /// after its remaining processes have been killed.
@@ -41,7 +41,7 @@ pub(crate) async fn recover(
         tracing::warn!(attempts = lost.len(), "attempts of a previous forager process were interrupted");
     }
     for attempt in lost.into_keys() {
-        let report = Report::result(attempt, Outcome::Interrupted);
+        let report = AttemptEnd::new(attempt, Ending::Interrupted);
         journal.append_report_synced(report.clone())?;
         journaled.reports.insert(attempt, report);
     }

@@ -5,10 +5,11 @@ pub(crate) mod harness;
 
 use std::sync::Arc;
 
-use antfarm_protocol::{AttemptRef, FailureKind};
+use antfarm_protocol::AttemptRef;
+use antfarm_protocol::session::Ending;
 use tokio::sync::oneshot;
 
-use crate::attempt::{AttemptEvent, AttemptEvents, End, Log, Stop, StopCause, failure};
+use crate::attempt::{AttemptEvent, AttemptEvents, End, Log, Stop, StopCause};
 use crate::executor::{self, Context, Job, Tool};
 use crate::keeper::KeeperClient;
 
@@ -44,7 +45,7 @@ impl Runner {
                     return self.program(attempt);
                 }
                 Err(error) => {
-                    let end = End::Finished(failure(FailureKind::NotStarted, error.to_string()));
+                    let end = End::Finished(Ending::Failed(error.into()));
                     self.spawn(attempt, std::future::ready(end));
                 }
             },
@@ -64,7 +65,7 @@ impl Runner {
     fn spawn(&self, attempt: AttemptRef, end: impl Future<Output = End> + Send + 'static) {
         let events = self.events.clone();
         self.context.env.spawn(async move {
-            let ended = AttemptEvent::Ended { end: end.await, log: Log::default(), masked: false, usage: None };
+            let ended = AttemptEvent::Ended { end: end.await, log: Log::default(), details: None };
             let _ = events.send((attempt, ended)).await; // the event loop may have exited
         });
     }

@@ -2,10 +2,9 @@
 //!
 //! The journal and the history cannot show a repeated start, because they keep one entry per attempt.
 
-use antfarm_protocol::{Assign, AttemptRef, Cancelled, ForagerMessage};
+use antfarm_protocol::AttemptRef;
+use antfarm_protocol::session::{Assignment, AttemptEnd, Ending};
 use serde::Deserialize;
-
-use crate::report::Report;
 
 /// The `tracing` target of the records.
 pub const TARGET: &str = "antfarm_starts";
@@ -33,30 +32,22 @@ pub enum Event {
     Unstarted,
 }
 
-pub(crate) fn started(Assign { attempt, work, .. }: &Assign) {
-    let index = || if work.array { format!("[{}]", attempt.index) } else { String::new() };
-    log(Event::Started, *attempt, || Some(format!("{}/{}{}", work.graph_id, work.node_id, index())));
+pub(crate) fn started(Assignment { attempt, task, .. }: &Assignment) {
+    let index = || if task.array { format!("[{}]", attempt.index) } else { String::new() };
+    log(Event::Started, *attempt, || Some(format!("{}/{}{}", task.graph_id, task.node_id, index())));
 }
 
-pub(crate) fn ended(report: &Report) {
-    log(outcome(report), report.attempt(), || None);
+pub(crate) fn ended(report: &AttemptEnd) {
+    let event = match report.ending {
+        Ending::Succeeded { .. } => Event::Succeeded,
+        Ending::Failed(_) | Ending::Interrupted | Ending::Cancelled { started: true } => Event::Failed,
+        Ending::Cancelled { started: false } | Ending::Rejected(_) | Ending::Returned => Event::Unstarted,
+    };
+    log(event, report.attempt, || None);
 }
 
 fn log(event: Event, attempt: AttemptRef, name: impl FnOnce() -> Option<String>) {
     let AttemptRef { graph, node, index, fence } = attempt;
     let instance = format_args!("{graph}/{node}[{index}]");
     tracing::trace!(target: TARGET, ?event, %instance, fence = fence.0, name = name());
-}
-
-fn outcome(report: &Report) -> Event {
-    if report.is_success() {
-        Event::Succeeded
-    } else if matches!(
-        report.message(),
-        ForagerMessage::Result(_) | ForagerMessage::Cancelled(Cancelled { started: true, .. })
-    ) {
-        Event::Failed
-    } else {
-        Event::Unstarted
-    }
 }

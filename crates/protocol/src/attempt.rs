@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use antfarm_model::{Fence, GraphNo, NodeNo};
+use antfarm_model::{Fence, GraphNo, Name, NodeNo};
 use serde::{Deserialize, Serialize};
 
 /// Identifies an attempt. Two ids match only if all fields are equal.
@@ -19,6 +19,12 @@ pub struct AttemptRef {
 }
 
 impl AttemptRef {
+    /// The default idempotency key, `graph@submission-index/node[/index]`.
+    pub(crate) fn idempotency_key(self, graph_id: &Name, node_id: &Name, is_array: bool) -> String {
+        let Self { graph, index, .. } = self;
+        if is_array { format!("{graph_id}@{graph}/{node_id}/{index}") } else { format!("{graph_id}@{graph}/{node_id}") }
+    }
+
     /// Whether `next` is the next instance of the same node, with the same fence.
     pub(crate) fn is_followed_by(&self, next: &Self) -> bool {
         self.index.checked_add(1).is_some_and(|index| Self { index, ..*self } == *next)

@@ -51,10 +51,9 @@ impl Codec {
     }
 
     /// Like [`Self::encode_small`], but encodes each frame only when it is needed.
-    #[doc(hidden)]
-    pub fn small_frames<M: Message>(
+    pub(crate) fn small_frames<M: Message>(
         self,
-        messages: &[M],
+        messages: Vec<M>,
         max_bytes: usize,
     ) -> Result<impl Iterator<Item = Result<Frame, EncodeError>>, EncodeError> {
         self.pack(messages, SMALL_FRAME_BYTES, max_bytes)
@@ -62,19 +61,20 @@ impl Codec {
 
     fn pack<M: Message>(
         self,
-        messages: &[M],
+        messages: impl AsRef<[M]>,
         target_bytes: usize,
         max_bytes: usize,
     ) -> Result<impl Iterator<Item = Result<Frame, EncodeError>>, EncodeError> {
         let limit = max_bytes.min(LARGEST_FRAME_BYTES);
-        for message in messages {
+        for message in messages.as_ref() {
             let kind = message.type_name();
             message.check().map_err(|bounded| EncodeError::Unbounded { kind, bounded })?;
         }
-        let (mut rest, mut next) = (messages, Some(FrameBuilder::new::<M>(self)));
+        let (mut done, mut next) = (0, Some(FrameBuilder::new::<M>(self)));
         Ok(std::iter::from_fn(move || {
             let (mut open, mut full) = (next.take()?, None);
             while full.is_none() {
+                let rest = &messages.as_ref()[done..];
                 let Some(message) = rest.first() else { return open.close().map(Ok) };
                 let (bytes, count) = match self {
                     Self::Json => (json::encode(message), 1),
@@ -87,7 +87,7 @@ impl Codec {
                     return Some(Err(EncodeError::TooLarge { kind: message.type_name(), bytes: bytes.len(), limit }));
                 }
                 open.push(&bytes, count);
-                rest = &rest[count..];
+                done += count;
             }
             next = Some(open);
             full.map(Ok)

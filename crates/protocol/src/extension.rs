@@ -15,6 +15,7 @@ use crate::json::Typed;
 use crate::json_text::JsonText;
 use crate::log_bytes::LogBytes;
 use crate::resources::{AttemptUsages, ForagerResources, TaskResources};
+use crate::session::Profile;
 use crate::workers::WorkerReport;
 
 /// A message that may be sent only in a session of at least its [protocol level](Self::since).
@@ -113,6 +114,10 @@ pub enum Extension {
     #[serde(rename = "forager.disk")]
     #[doc(hidden)]
     Disk(DiskReport),
+    /// A forager announces what it offers.
+    #[serde(rename = "forager.profile")]
+    #[doc(hidden)]
+    Profile(Box<Profile>),
 }
 
 /// Attempts that a forager may accept only once they have a slot. The leader sends it before each of their assignments.
@@ -182,8 +187,11 @@ impl AttemptKeys {
     pub const MAX_KEY_BYTES: usize = 512;
 
     fn is_valid(&self) -> bool {
-        let is_valid = |key: &str| key.len() <= Self::MAX_KEY_BYTES && key.bytes().all(|byte| byte.is_ascii_graphic());
-        self.keys.len() <= Self::MAX_KEYS && self.keys.iter().all(|one| is_valid(&one.key))
+        self.keys.len() <= Self::MAX_KEYS && self.keys.iter().all(|one| Self::is_key(&one.key))
+    }
+
+    pub(crate) fn is_key(key: &str) -> bool {
+        key.len() <= Self::MAX_KEY_BYTES && key.bytes().all(|byte| byte.is_ascii_graphic())
     }
 }
 
@@ -303,7 +311,7 @@ impl Extension {
             | Self::Usage(_)
             | Self::Workers(_)
             | Self::NeedsSlot(_) => ProtocolLevel::V3,
-            Self::Disk(_) => ProtocolLevel::V4,
+            Self::Disk(_) | Self::Profile(_) => ProtocolLevel::V4,
         }
     }
 
@@ -316,7 +324,11 @@ impl Extension {
     /// Returns `None` unless the frame is a valid extension for a session at `level`.
     pub fn decode_at(frame: &[u8], level: ProtocolLevel) -> Option<Self> {
         let Typed { name } = serde_json::from_slice(frame).ok()?;
-        let extension = match name.as_str() {
+        Self::of_json(&name, frame).filter(|extension| extension.since() <= level)
+    }
+
+    pub(crate) fn of_json(name: &str, frame: &[u8]) -> Option<Self> {
+        Some(match name {
             "queen.limits" => Self::Limits(serde_json::from_slice(frame).ok()?),
             "task.grace" => Self::Grace(serde_json::from_slice(frame).ok()?),
             "forager.goodbye" => Self::Goodbye(parse_if(frame, |sent: &Goodbye| sent.ended.len() <= MAX_ATTEMPTS)?),
@@ -351,21 +363,25 @@ impl Extension {
                 Self::InputsPage(parse_if(frame, |page: &InputsPage| page.sources.len() <= InputsPage::MAX_SOURCES)?)
             }
             "forager.transfers" => Self::Transfers(parse_if(frame, Transfers::is_valid)?),
-            "task.files_result" => Self::FilesResult(Box::new(parse_if(frame, FilesResult::is_valid)?)),
+            "task.files_result" => {
+                Self::FilesResult(Box::new(parse_if(frame, |it: &FilesResult| it.attempt.owns(&it.outputs))?))
+            }
             "task.log_bytes" => {
                 Self::LogBytes(parse_if(frame, |chunk: &LogBytes| chunk.data.len() <= LARGEST_LOG_BYTES)?)
             }
             "forager.resources" => Self::Capacity(serde_json::from_slice(frame).ok()?),
-            "task.resources" => Self::Resources(parse_if(frame, TaskResources::is_valid)?),
+            "task.resources" => {
+                Self::Resources(parse_if(frame, |it: &TaskResources| TaskResources::is_request(&it.resources))?)
+            }
             "task.usage" => Self::Usage(parse_if(frame, AttemptUsages::is_valid)?),
             "forager.workers" => Self::Workers(parse_if(frame, WorkerReport::is_valid)?),
             "task.needs_slot" => {
                 Self::NeedsSlot(parse_if(frame, |sent: &NeedsSlot| sent.attempts.len() <= NeedsSlot::MAX_ATTEMPTS)?)
             }
             "forager.disk" => Self::Disk(serde_json::from_slice(frame).ok()?),
+            "forager.profile" => Self::Profile(Box::new(parse_if(frame, |sent: &Profile| labels_fit(&sent.labels))?)),
             _ => return None,
-        };
-        (extension.since() <= level).then_some(extension)
+        })
     }
 }
 

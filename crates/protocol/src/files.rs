@@ -58,7 +58,11 @@ pub struct TaskFiles {
 
 impl TaskFiles {
     pub(crate) fn is_valid(&self) -> bool {
-        self.outputs.len() <= MAX_NAMES && (self.outputs.is_empty() || self.namespace.is_some())
+        Self::has_valid_outputs(&self.outputs, self.namespace)
+    }
+
+    pub(crate) fn has_valid_outputs(outputs: &[FilePattern], namespace: Option<Namespace>) -> bool {
+        outputs.len() <= MAX_NAMES && (outputs.is_empty() || namespace.is_some())
     }
 }
 
@@ -172,10 +176,11 @@ pub struct FilesResult {
     pub outputs: Outputs,
 }
 
-impl FilesResult {
-    pub(crate) fn is_valid(&self) -> bool {
-        let ObjectKey { graph, node, index, fence, .. } = self.outputs.key;
-        self.attempt == AttemptRef { graph, node, index, fence }
+impl AttemptRef {
+    /// Whether the files are stored under this attempt's key.
+    pub(crate) fn owns(self, outputs: &Outputs) -> bool {
+        let ObjectKey { graph, node, index, fence, .. } = outputs.key;
+        self == Self { graph, node, index, fence }
     }
 }
 

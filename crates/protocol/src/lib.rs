@@ -25,6 +25,8 @@ mod outcome;
 mod queen_message;
 mod resources;
 mod running_digest;
+#[doc(hidden)]
+pub mod session;
 mod wire;
 mod workers;
 

@@ -25,8 +25,8 @@ pub struct TaskResources {
 }
 
 impl TaskResources {
-    pub(crate) fn is_valid(&self) -> bool {
-        !self.resources.is_empty() && self.resources.amounts().all(|(_, amount)| amount > 0)
+    pub(crate) fn is_request(resources: &Resources) -> bool {
+        !resources.is_empty() && resources.amounts().all(|(_, amount)| amount > 0)
     }
 }
 

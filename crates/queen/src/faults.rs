@@ -9,7 +9,7 @@ use antfarm_api::FaultKind;
 use antfarm_api::views::FaultView;
 use antfarm_env::{Env, Net};
 use antfarm_model::DrillId;
-use antfarm_protocol::QueenMessage;
+use antfarm_protocol::session::ToForager;
 use antfarm_replication::Replica;
 use antfarm_store::Store;
 use tokio::sync::{mpsc, oneshot};
@@ -179,12 +179,13 @@ impl Faults {
 
     /// Waits while a `delay_canaries` fault is active, if `messages` assign one of the drill's own tasks. Only the
     /// drill's foragers have the tool for those tasks, so no other session is delayed.
-    pub(crate) async fn delay_canaries(&self, messages: &[QueenMessage]) {
+    pub(crate) async fn delay_canaries(&self, messages: &[ToForager]) {
         if !self.canaries.is_closed() {
             return;
         }
         let Some(drill) = self.lock().as_ref().map(|fault| fault.drill) else { return };
-        let is_canary = |message: &QueenMessage| matches!(message, QueenMessage::Assign(assign) if drill.owns(assign.work.tool.as_str()));
+        let is_canary =
+            |message: &ToForager| matches!(message, ToForager::Assign(assign) if drill.owns(assign.task.tool.as_str()));
         if messages.iter().any(is_canary) {
             self.canaries.opened().await;
         }

@@ -15,12 +15,10 @@ mod version;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use antfarm_model::{ForagerNo, Labels, ProtocolLevel};
+use antfarm_model::{ForagerNo, ProtocolLevel};
 use antfarm_planted::{Bug, planted};
-use antfarm_protocol::{
-    AttemptUsages, Extension, FilesResult, ForagerMessage, ForagerResources, ForagerStore, Goodbye, HistoryChunk,
-    HistoryRead, InputsRead, LogBytes, LongestLease, MaskedResult, QueenMessage, Transfers,
-};
+use antfarm_protocol::session::{ToForager, ToQueen};
+use antfarm_protocol::{HistoryChunk, HistoryRead, LogBytes};
 use antfarm_replication::QueueLength;
 use antfarm_scheduler::AttemptId;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
@@ -53,43 +51,14 @@ pub(crate) struct SessionId(u64);
 pub(crate) enum SessionEvent {
     /// A forager connected.
     Opened(SessionId, SessionSender, ProtocolLevel),
-    /// The forager sent its labels.
-    Labels(SessionId, Labels),
-    /// The forager sent its capacity.
-    Capacity(SessionId, Box<ForagerResources>),
-    /// The forager sent what its programs used.
-    Usage(SessionId, AttemptUsages, OwnedSemaphorePermit),
-    /// The forager changed how many attempts it queues beyond its slots.
-    Prefetch(SessionId, antfarm_protocol::Prefetch),
-    /// The forager has stopped cleanly.
-    Goodbye(SessionId, Goodbye),
     /// The forager sent messages. The permit counts them against the queue's size until they are handled.
-    Received(SessionId, Vec<ForagerMessage>, OwnedSemaphorePermit),
-    /// The forager sent a result in which it masked a secret.
-    MaskedResult(SessionId, MaskedResult, OwnedSemaphorePermit),
-    /// The forager sent a result with stored outputs.
-    FilesResult(SessionId, Box<FilesResult>, OwnedSemaphorePermit),
-    /// The forager sent another message about files.
-    Files(SessionId, FilesMessage, OwnedSemaphorePermit),
+    Received(SessionId, Vec<ToQueen>, OwnedSemaphorePermit),
     /// The connection is gone.
     Closed(SessionId),
     /// A client requested an attempt's log from this offset on.
     LogRequested(ForagerNo, AttemptId, u64, oneshot::Sender<ForagerLog>),
-    /// The forager replied to a log read.
-    LogChunk(SessionId, LogBytes, OwnedSemaphorePermit),
-    /// The forager reported its longest recent lease.
-    LongestLease(SessionId, LongestLease),
     /// A client requested a part of a forager's history. The leader task sets the request's number.
     HistoryRequested(ForagerNo, HistoryRead, oneshot::Sender<ForagerHistory>),
-    /// The forager replied to a history read.
-    HistoryChunk(SessionId, HistoryChunk, OwnedSemaphorePermit),
-}
-
-/// A forager's message about files that only a leader handles, and that does not end an attempt.
-pub(crate) enum FilesMessage {
-    Store(ForagerStore),
-    InputsRead(InputsRead),
-    Transfers(Transfers),
 }
 
 /// The reply to a history request.
@@ -100,11 +69,10 @@ pub(crate) enum ForagerHistory {
     OnlyRunning(Vec<AttemptId>),
 }
 
-/// Outgoing messages for one session. `extensions` are sent before `messages`.
+/// Outgoing messages for one session.
 #[derive(Debug, Default)]
 pub(crate) struct Batch {
-    pub(crate) extensions: Vec<Extension>,
-    pub(crate) messages: Vec<QueenMessage>,
+    pub(crate) messages: Vec<ToForager>,
     /// A transfer of large arguments. It starts after `messages` and replaces any unfinished transfer. Later batches do
     /// not wait for it.
     pub(crate) transfer: Option<Arc<Transfer>>,
@@ -120,7 +88,7 @@ impl SessionSender {
     /// Queues messages. Returns false if the session's channel is full. A closed channel is not an error here, because
     /// the session reports its closing separately.
     pub(crate) fn send(&self, batch: Batch) -> bool {
-        (batch.messages.is_empty() && batch.extensions.is_empty() && batch.transfer.is_none())
+        (batch.messages.is_empty() && batch.transfer.is_none())
             || !matches!(self.0.try_send(batch), Err(mpsc::error::TrySendError::Full(_)))
     }
 }
@@ -187,16 +155,11 @@ impl Sessions {
     }
 
     /// Queues the messages from a frame of size `bytes`, waiting for room. Returns false if the leader task has ended.
-    async fn deliver(&self, id: SessionId, messages: Vec<ForagerMessage>, bytes: usize) -> bool {
-        let permit = self.reserve(bytes.max(size_of_val(messages.as_slice()))).await; // decoding can grow a frame
-        self.events.send(SessionEvent::Received(id, messages, permit)).await.is_ok()
-    }
-
-    /// Waits until the queue has room for `bytes`, and reserves that room.
-    async fn reserve(&self, bytes: usize) -> OwnedSemaphorePermit {
+    async fn deliver(&self, id: SessionId, messages: Vec<ToQueen>, bytes: usize) -> bool {
+        let bytes = bytes.max(size_of_val(messages.as_slice())); // decoding can grow a frame
         let kib = bytes.div_ceil(1 << 10).min(self.max_kib);
         let permit = self.free_kib.clone().acquire_many_owned(u32::try_from(kib).unwrap_or(u32::MAX)).await;
-        permit.expect("it is never closed")
+        self.events.send(SessionEvent::Received(id, messages, permit.expect("it is never closed"))).await.is_ok()
     }
 
     fn open(&self) -> (SessionId, SessionSender, mpsc::Receiver<Batch>) {

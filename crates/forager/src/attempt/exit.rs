@@ -1,7 +1,8 @@
 //! Turns a program's exit status and output into the outcome of its attempt.
 
-use antfarm_model::{OutputFormat, PERMANENT_FAILURE, Resource};
-use antfarm_protocol::{FailureKind, JsonText, LARGEST_LOG_BYTES, Outcome};
+use antfarm_model::{OutputFormat, Resource};
+use antfarm_protocol::session::{Ending, Failure};
+use antfarm_protocol::{FailureKind, JsonText, LARGEST_LOG_BYTES};
 use serde_json::Value;
 
 use crate::attempt::{End, Ended, Exit, ExitRules, Log, Measurement, SIGKILL, WorkerEnd, stack_trace};
@@ -38,7 +39,7 @@ const STDOUT_HEADING: &str = "--- standard output ---\n";
 /// Returns how an attempt ended, and its log. If the program did not succeed, the log ends with its standard output.
 pub(crate) fn interpret_exit(mut ended: Ended, rules: &ExitRules, result_bytes: usize) -> (End, Log) {
     let own = outcome(&ended, rules, result_bytes);
-    if !matches!(own, Outcome::Succeeded { .. }) {
+    if !own.is_success() {
         append_output(&mut ended.log, &ended.output);
     }
     let end = match ended.stopped {
@@ -50,9 +51,9 @@ pub(crate) fn interpret_exit(mut ended: Ended, rules: &ExitRules, result_bytes: 
 }
 
 /// Builds a failure, and shortens its message to fit the protocol's limit with room for a note from the leader.
-pub(crate) fn failure(kind: FailureKind, mut message: String) -> Outcome {
+pub(crate) fn failure(kind: FailureKind, mut message: String) -> Failure {
     message.truncate(message.floor_char_boundary(2 * MESSAGE_BYTES - 256));
-    Outcome::Failed { kind, message: message.into() }
+    Failure { kind, message: message.into(), permanent: false }
 }
 
 /// The beginning of an unusable output.
@@ -60,19 +61,19 @@ pub(crate) fn excerpt(output: &[u8]) -> String {
     String::from_utf8_lossy(output).chars().take(EXCERPT_CHARACTERS).collect()
 }
 
-fn outcome(ended: &Ended, rules: &ExitRules, result_bytes: usize) -> Outcome {
+fn outcome(ended: &Ended, rules: &ExitRules, result_bytes: usize) -> Ending {
     let is_external = ended.stopped.is_none();
     // The shell around a `run` command must not hide that the command's effect is unknown.
     let hides_signal =
         rules.is_shell && matches!(&ended.exit, Exit::Code(code) if EXITS_CHILD_SIGNALLED.contains(code));
     let status_kind = if hides_signal { FailureKind::Signal } else { FailureKind::Exit };
-    let (kind, mut summary) = match &ended.exit {
+    let (kind, summary) = match &ended.exit {
         Exit::Code(0) | Exit::Worker(WorkerEnd::Result) => match result(ended, rules, result_bytes) {
             Ok(_) if ended.masked == Some(OnMasked::Fail) => {
-                return failure(FailureKind::BadResult, MASKED_RESULT.to_owned());
+                return Ending::Failed(failure(FailureKind::BadResult, MASKED_RESULT.to_owned()));
             }
-            Ok(result) => return Outcome::Succeeded { result },
-            Err((kind, summary)) => return failure(kind, with_tail(summary, &ended.log.end())),
+            Ok(result) => return Ending::Succeeded { result, masked: ended.masked.is_some(), outputs: None },
+            Err((kind, summary)) => return Ending::Failed(failure(kind, with_tail(summary, &ended.log.end()))),
         },
         Exit::Code(EXIT_TEMPORARY) => (FailureKind::Temporary, "exit code 75 (temporary)".to_owned()),
         Exit::Code(EXIT_FENCED) => (FailureKind::Fenced, "exit code 76 (refused by the target's fence)".to_owned()),
@@ -91,15 +92,13 @@ fn outcome(ended: &Ended, rules: &ExitRules, result_bytes: usize) -> Outcome {
         Exit::Worker(WorkerEnd::Unanswered(why)) => (FailureKind::Signal, why.clone()),
         Exit::Shortage(shortage) => (FailureKind::Signal, shortage.to_string()),
         Exit::NotStarted(why) => (FailureKind::NotStarted, why.clone()),
-        Exit::Unknown | Exit::NoSlot => return Outcome::Interrupted,
+        Exit::Unknown | Exit::NoSlot => return Ending::Interrupted,
     };
     let forbids_retry = matches!(ended.exit, Exit::Worker(WorkerEnd::Error { retry: false, .. }));
-    if forbids_retry || ended.exit.status().is_some_and(|code| rules.no_retry_exit_codes.contains(&code)) {
-        summary.insert_str(0, PERMANENT_FAILURE);
-    }
+    let permanent = forbids_retry || ended.exit.status().is_some_and(|code| rules.no_retry_exit_codes.contains(&code));
     let log = ended.log.end();
     let printed = if log.trim_ascii().is_empty() { &ended.output } else { &log };
-    failure(kind, with_tail(summary, printed))
+    Ending::Failed(Failure { permanent, ..failure(kind, with_tail(summary, printed)) })
 }
 
 fn describe_kill(measurement: Option<Measurement>) -> String {

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use antfarm_model::{Fence, GraphNo, NodeNo, OutputFormat, ResourceUsage, Span};
 use antfarm_protocol::AttemptRef;
+use antfarm_protocol::session::Details;
 use serde::{Deserialize, Serialize};
 
 use crate::attempt::{Allocation, Log, StopCause, WorkerCall, WorkerEnd};
@@ -141,9 +142,10 @@ pub(crate) struct Measurement {
 }
 
 impl Measurement {
-    pub(crate) fn usage(self) -> ResourceUsage {
+    pub(crate) fn details(self) -> Details {
         let Self { cpu_ms, run_ms, peak_memory_bytes, killed_at_bytes } = self;
-        ResourceUsage { cpu_ms, run_ms, peak_memory_bytes, out_of_memory: killed_at_bytes.is_some() }
+        let usage = ResourceUsage { cpu_ms, run_ms, peak_memory_bytes, out_of_memory: killed_at_bytes.is_some() };
+        Details { usage: Some(usage), ..Details::default() }
     }
 }
 

@@ -1,7 +1,7 @@
 //! Stores the logs of attempts, serves them to queens, and decides when the keeper may discard an ended attempt.
 
 use antfarm_model::{Name, Namespace};
-use antfarm_protocol::{AttemptRef, Extension, LogBytes};
+use antfarm_protocol::{AttemptRef, LogBytes};
 use antfarm_store::Store;
 
 use super::sessions::Sessions;
@@ -100,9 +100,9 @@ pub(super) fn reply(request: LogRequest, slice: Option<Slice>, running: bool, se
     if let Some(offset) = offset {
         let missing = || LogBytes { request, next: offset, ..LogBytes::default() };
         let chunk = slice.map_or_else(missing, |slice| slice.into_chunk(request, offset, running));
-        return sessions.reply(session, Extension::LogBytes(chunk));
+        return sessions.reply(session, chunk);
     }
     let text = slice.as_ref().map(|slice| String::from_utf8_lossy(&slice.bytes));
     let reply = antfarm_protocol::Log { request, found: text.is_some(), text: text.unwrap_or_default().into() };
-    sessions.send(session, reply.into());
+    sessions.send(session, reply);
 }

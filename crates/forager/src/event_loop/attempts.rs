@@ -2,7 +2,6 @@
 
 mod admission;
 mod allocations;
-mod announced;
 mod disk_reserve;
 mod disk_watch;
 mod files;
@@ -18,8 +17,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use antfarm_env::Env;
-use antfarm_model::{CostClass, EffectClass, ResourceUsage, Span};
-use antfarm_protocol::{Accept, Assign, AttemptKey, AttemptRef, Cancel, FailureKind, LongestLease, Outcome};
+use antfarm_model::{CostClass, EffectClass, Span};
+use antfarm_protocol::session::{Acceptance, Assignment, AttemptEnd, Details, Ending, Failure};
+use antfarm_protocol::{Accept, AttemptRef, Cancel, FailureKind, LongestLease};
 use antfarm_storage::StorageError;
 
 use super::cluster::{Cluster, Identity};
@@ -32,11 +32,9 @@ use crate::files::{Files, WantedOutputs};
 use crate::journal::{JournalState, Record};
 use crate::keeper::KeeperClient;
 use crate::process::ProcessMark;
-use crate::report::Report;
 use crate::runner::Runner;
 use crate::start_log;
 use allocations::Allocations;
-use announced::Announced;
 pub(crate) use disk_watch::DiskWatch;
 pub(crate) use lease::Lease;
 use prefetch::Prefetcher;
@@ -54,7 +52,6 @@ pub(crate) struct Attempts {
     is_disk_full: bool,
     lease: Lease,
     files: Files,
-    announced: Announced,
     allocations: Allocations,
     /// `None` if the prefetch is configured instead of automatic.
     prefetcher: Option<Prefetcher>,
@@ -75,14 +72,13 @@ impl Attempts {
         tools: Tools,
         (runner, files): (Runner, Files),
         (recorder, disk_watch): (Recorder, DiskWatch),
-        (lease, held): (Lease, BTreeMap<AttemptRef, Allocation>),
+        (lease, graces, held): (Lease, BTreeMap<AttemptRef, Span>, BTreeMap<AttemptRef, Allocation>),
         journaled: JournalState,
     ) -> Self {
         let env = runner.context().env.clone();
-        let uploads = journaled.open.iter().filter_map(|(attempt, open)| Some((*attempt, open.success.clone()?)));
-        let uploads: Vec<_> = uploads.collect();
+        let uploads: Vec<_> = journaled.open.values().filter_map(|open| open.success.clone()).collect();
         let mut attempts = Self {
-            table: AttemptTable::recovered(journaled, |attempt| runner.program(attempt)),
+            table: AttemptTable::recovered(journaled, &graces, |attempt| runner.program(attempt)),
             prefetcher: (options.auto_prefetch && config.prefetch == 0)
                 .then(|| Prefetcher::new(config.slots, env.monotonic())),
             now: env.monotonic(),
@@ -95,14 +91,13 @@ impl Attempts {
             is_disk_full: false,
             lease,
             files,
-            announced: Announced::default(),
             allocations: Allocations::new(options, held),
             calls: Calls::default(),
             pending_launches: Vec::new(),
             accepted: Vec::new(),
         };
-        for (attempt, success) in uploads {
-            attempts.begin_upload(attempt, success);
+        for success in uploads {
+            attempts.begin_upload(success);
         }
         attempts
     }
@@ -131,16 +126,6 @@ impl Attempts {
         self.runner.context().result_bytes.set(bytes);
     }
 
-    pub(super) fn add_keys(&mut self, keys: Vec<AttemptKey>) {
-        for AttemptKey { attempt, key } in keys {
-            self.announced.entry(attempt, |it| self.table.is_open(it)).key = Some(key);
-        }
-    }
-
-    pub(super) fn add_grace(&mut self, attempt: AttemptRef, grace_ms: u64) {
-        self.lease.add_grace(attempt, Span(grace_ms), &self.table);
-    }
-
     pub(super) fn begin_iteration(&mut self) {
         self.now = self.env.monotonic();
         self.disk_watch.update(&self.env, &mut self.files, self.now);
@@ -148,7 +133,8 @@ impl Attempts {
 
     /// The time until the event loop must next run to enforce the lease, adjust the prefetch or measure the disk.
     pub(super) fn next_timer_in(&self, monotonic: Duration) -> Option<Duration> {
-        let lease = self.table.has_guarded().then(|| self.lease.next_stop_in(self.env.boot_time())).flatten();
+        let lease =
+            self.table.has_guarded().then(|| self.lease.next_stop_in(&self.table, self.env.boot_time())).flatten();
         let prefetch = [self.prefetcher.as_ref().and_then(Prefetcher::due_at), self.return_due_at()];
         let disk = self.disk_watch.due_at().filter(|_| self.table.slots_in_use() > 0);
         prefetch.into_iter().flatten().chain(disk).map(|at| at.saturating_sub(monotonic)).chain(lease).min()
@@ -156,8 +142,8 @@ impl Attempts {
 
     /// Whether the attempt must wait because it is guarded or irrevocable and the forager has no lease. Such a forager
     /// may have been declared lost, and a delayed assignment may already have been resolved or reassigned.
-    fn needs_lease(&self, assign: &Assign) -> bool {
-        !assign.work.effects.may_overlap() && !self.lease.holds(self.env.boot_time())
+    fn needs_lease(&self, assign: &Assignment) -> bool {
+        !assign.task.effects.may_overlap() && !self.lease.holds(self.env.boot_time())
     }
 
     fn has_slot(&self, class: CostClass) -> bool {
@@ -167,10 +153,10 @@ impl Attempts {
 
     /// Returns the outcome if the tool is a pure built-in that finishes instantly. Such an attempt needs no start
     /// record in the journal and no async task.
-    fn instant_outcome(&self, assign: &Assign) -> Option<Outcome> {
-        match self.tools.find(&assign.work.tool) {
-            Some(Tool::BuiltIn(tool)) if assign.work.effects == EffectClass::Pure => {
-                tool.instant_outcome(&assign.work.args, self.runner.context().result_bytes.bytes())
+    fn instant_outcome(&self, assign: &Assignment) -> Option<Ending> {
+        match self.tools.find(&assign.task.tool) {
+            Some(Tool::BuiltIn(tool)) if assign.task.effects == EffectClass::Pure => {
+                tool.instant_outcome(assign.task.command.args(), self.runner.context().result_bytes.bytes())
             }
             Some(Tool::BuiltIn(_) | Tool::Program(_)) | None => None,
         }
@@ -179,7 +165,7 @@ impl Attempts {
     /// Whether an attempt that has waited has the lease it needs, and was assigned in the current epoch to the current
     /// incarnation. Other attempts wait until the new leader assigns them again, because the leader closes a lost
     /// incarnation's attempts and may have reassigned them.
-    fn may_start(&self, assign: &Assign, cluster: &Cluster) -> bool {
+    fn may_start(&self, assign: &Assignment, cluster: &Cluster) -> bool {
         let current = (cluster.epoch(), cluster.identity().incarnation());
         (assign.epoch, Some(assign.incarnation)) == current && !self.needs_lease(assign)
     }
@@ -187,12 +173,12 @@ impl Attempts {
     /// Starts attempts that were waiting for a lease, a slot or their files.
     pub(super) fn fill_slots(&mut self, cluster: &Cluster) -> Result<(), StorageError> {
         self.start_downloaded(cluster)?;
-        let is_ready = |assign: &&Assign| self.has_slot(assign.work.class) && self.may_start(assign, cluster);
+        let is_ready = |assign: &&Assignment| self.has_slot(assign.task.class) && self.may_start(assign, cluster);
         // Without per-class limits, the oldest ready attempts take the free slots, so the rest need not be examined.
         let free = (self.config.slots as usize).saturating_sub(self.table.slots_in_use());
         let most = if free == 0 || self.config.class_slots.is_empty() { free } else { usize::MAX };
         let ready = self.table.unstarted().map(|(assign, _)| assign).filter(is_ready).take(most);
-        let ready: Vec<_> = ready.map(|assign| (assign.attempt, assign.work.class)).collect();
+        let ready: Vec<_> = ready.map(|assign| (assign.attempt, assign.task.class)).collect();
         for (attempt, class) in ready {
             if self.has_slot(class)
                 && self.reserve_for_next()?
@@ -208,7 +194,7 @@ impl Attempts {
     /// iteration.
     fn start(
         &mut self,
-        assign: Assign,
+        assign: Assignment,
         outputs: Option<Box<WantedOutputs>>,
         began: Duration,
     ) -> Result<(), StorageError> {
@@ -217,7 +203,7 @@ impl Attempts {
         if let Some(outputs) = outputs.clone() {
             self.recorder.append(&Record::Outputs { attempt: assign.attempt, outputs })?;
         }
-        let awaits_start = self.announced.has_rate(&assign.attempt) && self.tools.is_program(&assign.work);
+        let awaits_start = assign.task.options.accept == Acceptance::OnceStarted && self.tools.is_program(&assign.task);
         self.pending_launches.push(assign.attempt);
         self.table.add_running(assign, outputs, mark, began, awaits_start);
         Ok(())
@@ -240,7 +226,7 @@ impl Attempts {
     pub(super) fn launch(&mut self) -> bool {
         let mut has_requeued = false;
         for attempt in std::mem::take(&mut self.pending_launches) {
-            let Some(&Running { assign: Some(ref assign), mark, ref outputs, slot_wait, awaits_start, .. }) =
+            let Some(&Running { assign: Some(ref assign), mark, slot_wait, awaits_start, .. }) =
                 self.table.find(&attempt)
             else {
                 continue;
@@ -257,32 +243,20 @@ impl Attempts {
                 has_requeued = true;
                 continue;
             }
-            let outputs = outputs.as_ref().map(|outputs| outputs.patterns.clone()).unwrap_or_default();
-            let tool = self.tools.find(&assign.work.tool).expect("checked when the attempt was admitted").clone();
-            let may_overlap = assign.work.effects.may_overlap();
+            let tool = self.tools.find(&assign.task.tool).expect("checked when the attempt was admitted").clone();
+            let may_overlap = assign.task.effects.may_overlap();
             tracing::debug!(%attempt, epoch = assign.epoch.0, may_overlap, "attempt started");
             self.count_call(&assign);
-            let (grace, key) = (self.lease.grace_of(&attempt), self.announced.take_key(&attempt));
             let allocation = self.allocations.find(&attempt).cloned().map(Box::new);
-            let job = Job {
-                assign,
-                mark,
-                grace,
-                key,
-                directory,
-                bundle: self.files.worker_bundle(&attempt),
-                outputs,
-                allocation,
-                slot_wait,
-                has_rate: awaits_start,
-            };
+            let job =
+                Job { assign, mark, directory, bundle: self.files.worker_bundle(&attempt), allocation, slot_wait };
             self.table.launched(&attempt, self.runner.start(tool, job));
             self.accepted.extend((!awaits_start).then_some(attempt));
         }
         has_requeued
     }
 
-    fn count_call(&mut self, assign: &Assign) {
+    fn count_call(&mut self, assign: &Assignment) {
         let AttemptRef { graph, node, index, .. } = assign.attempt;
         start_log::started(assign);
         tracing::trace!(target: "antfarm_timing", "called {graph} {node} {index}");
@@ -292,7 +266,7 @@ impl Attempts {
     /// Sends the starts, results and other messages that are queued.
     pub(super) fn send_reports(&mut self, cluster: &mut Cluster) {
         if !self.accepted.is_empty() {
-            cluster.sessions().send_to_leader_first(Accept { attempts: std::mem::take(&mut self.accepted) }.into());
+            cluster.sessions().send_to_leader_first(Accept { attempts: std::mem::take(&mut self.accepted) });
         }
         cluster.sessions().flush();
         if let Some(prefetcher) = &mut self.prefetcher {
@@ -321,8 +295,8 @@ impl Attempts {
                 if running.effects != EffectClass::Irrevocable || !cluster.precedes_restore(&attempt) {
                     running.stop(Stop { grace: self.config.kill_grace.to_std(), cause: StopCause::Cancelled });
                 } else if !std::mem::replace(&mut running.is_cancel_ignored, true) {
-                    let work = running.assign.as_ref().map(|assign| &assign.work);
-                    let node = work.map(|work| format!("{}/{}", work.graph_id, work.node_id));
+                    let task = running.assign.as_ref().map(|assign| &assign.task);
+                    let node = task.map(|task| format!("{}/{}", task.graph_id, task.node_id));
                     tracing::warn!(%attempt, node, "the restored cluster does not know this irrevocable attempt; letting it finish");
                 }
             }
@@ -333,7 +307,7 @@ impl Attempts {
             }
             AttemptState::New | AttemptState::Unstarted | AttemptState::Running(_) => {
                 self.pending_launches.retain(|start| *start != attempt);
-                self.close_unstarted(Report::cancelled(attempt, false), cluster)?;
+                self.close_unstarted(attempt, Ending::Cancelled { started: false }, cluster)?;
             }
         }
         Ok(())
@@ -344,7 +318,7 @@ impl Attempts {
     pub(super) fn return_queued(&mut self, attempts: &[AttemptRef], cluster: &mut Cluster) -> Result<(), StorageError> {
         for attempt in attempts {
             if self.table.dequeue(attempt).is_some() {
-                self.close(Report::returned(*attempt), EffectClass::Pure, cluster)?;
+                self.close_unstarted(*attempt, Ending::Returned, cluster)?;
             }
         }
         Ok(())
@@ -354,7 +328,7 @@ impl Attempts {
     pub(super) fn return_all_unstarted(&mut self, cluster: &mut Cluster) -> Result<(), StorageError> {
         let mut unstarted: Vec<_> = self.table.queued_and_staged().collect();
         unstarted.append(&mut self.pending_launches);
-        unstarted.into_iter().try_for_each(|attempt| self.close_unstarted(Report::returned(attempt), cluster))
+        unstarted.into_iter().try_for_each(|attempt| self.close_unstarted(attempt, Ending::Returned, cluster))
     }
 
     /// Journals and reports the outcome of an attempt whose processes have all exited, or starts uploading its outputs.
@@ -362,12 +336,11 @@ impl Attempts {
         &mut self,
         attempt: AttemptRef,
         end: End,
-        masked: bool,
-        usage: Option<ResourceUsage>,
+        details: Option<Arc<Details>>,
         cluster: &mut Cluster,
     ) -> Result<(), StorageError> {
         self.allocations.release(&attempt);
-        if matches!(end, End::Finished(Outcome::Failed { kind: FailureKind::NotStarted, .. })) {
+        if matches!(end, End::Finished(Ending::Failed(Failure { kind: FailureKind::NotStarted, .. }))) {
             self.files.not_started(&attempt);
         }
         // If the attempt is over or uploading, a previous forager process has already journaled the program's end.
@@ -376,58 +349,60 @@ impl Attempts {
             return Ok(());
         }
         self.accepted.extend(std::mem::take(&mut running.awaits_start).then_some(attempt));
-        let report = match end {
-            End::Finished(outcome) => Report::result(attempt, outcome),
+        let ending = match end {
+            End::Finished(outcome) => outcome,
             End::NoSlot => return self.return_from_keeper(attempt, cluster),
             // If a stopped irrevocable attempt still exited with a status, report that outcome: whether the effect took
             // place matters more than why the attempt was stopped.
-            End::Stopped { own: Some(outcome), .. } if running.effects == EffectClass::Irrevocable => {
-                Report::result(attempt, outcome)
-            }
-            End::Stopped { cause: StopCause::Cancelled, .. } => Report::cancelled(attempt, true),
-            End::Stopped { cause: StopCause::Interrupted, .. } => Report::result(attempt, Outcome::Interrupted),
+            End::Stopped { own: Some(outcome), .. } if running.effects == EffectClass::Irrevocable => outcome,
+            End::Stopped { cause: StopCause::Cancelled, .. } => Ending::Cancelled { started: true },
+            End::Stopped { cause: StopCause::Interrupted, .. } => Ending::Interrupted,
         };
-        let report = report.with_masked(masked).with_usage(usage);
-        if report.is_masked() {
+        let report = AttemptEnd { attempt, ending, details };
+        if report.ending.is_masked() {
             tracing::warn!(%attempt, "masking replaced a secret in a result");
         }
-        match running.outputs.as_ref().and_then(|_| report.success()) {
-            Some(success) => self.program_succeeded(attempt, success),
-            None => self.close_running(report, cluster),
+        if running.outputs.is_some() && report.ending.is_success() {
+            self.program_succeeded(report)
+        } else {
+            self.close_running(report, cluster)
         }
     }
 
     /// Frees the slot of an attempt that has no process left, and journals and reports its end.
-    fn close_running(&mut self, report: Report, cluster: &mut Cluster) -> Result<(), StorageError> {
-        let Some(running) = self.table.remove_running(&report.attempt()) else { return Ok(()) };
+    fn close_running(&mut self, report: AttemptEnd, cluster: &mut Cluster) -> Result<(), StorageError> {
+        let Some(running) = self.table.remove_running(&report.attempt) else { return Ok(()) };
         if let Some(assign) = &running.assign {
             // A wait in the keeper is no run time.
             let measured = running.slot_wait.and(report.usage()).map(|usage| Duration::from_millis(usage.run_ms));
             let took = measured.unwrap_or(self.now.saturating_sub(running.began));
-            self.record_run_time(assign, took, report.is_success());
+            self.record_run_time(assign, took, report.ending.is_success());
         }
         self.close(report, running.effects, cluster)
     }
 
     /// Journals and reports the end of an attempt that was never launched. The attempt may be queued, hold a slot, or
     /// be unknown to this forager.
-    fn close_unstarted(&mut self, report: Report, cluster: &mut Cluster) -> Result<(), StorageError> {
-        self.table.dequeue(&report.attempt());
-        self.table.remove_staged(&report.attempt());
-        self.table.remove_running(&report.attempt());
-        self.close(report, EffectClass::Pure, cluster)
+    fn close_unstarted(
+        &mut self,
+        attempt: AttemptRef,
+        ending: Ending,
+        cluster: &mut Cluster,
+    ) -> Result<(), StorageError> {
+        self.table.dequeue(&attempt);
+        self.table.remove_staged(&attempt);
+        self.table.remove_running(&attempt);
+        self.close(AttemptEnd::new(attempt, ending), EffectClass::Pure, cluster)
     }
 
     /// Journals and reports an outcome, and keeps it until the leader confirms it.
-    fn close(&mut self, report: Report, effects: EffectClass, cluster: &mut Cluster) -> Result<(), StorageError> {
-        tracing::debug!(attempt = %report.attempt(), "attempt ended");
+    fn close(&mut self, report: AttemptEnd, effects: EffectClass, cluster: &mut Cluster) -> Result<(), StorageError> {
+        tracing::debug!(attempt = %report.attempt, "attempt ended");
         start_log::ended(&report);
         self.recorder.ended(&report, effects, self.env.wall_ms())?;
         cluster.sessions().report_to_leader(&report);
-        self.lease.remove_grace(&report.attempt());
-        self.announced.remove(&report.attempt());
-        self.allocations.release(&report.attempt());
-        self.files.release(&report.attempt());
+        self.allocations.release(&report.attempt);
+        self.files.release(&report.attempt);
         self.table.add_report(report);
         Ok(())
     }

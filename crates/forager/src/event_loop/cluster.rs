@@ -10,7 +10,8 @@ use std::time::Duration;
 use antfarm_env::Env;
 use antfarm_model::{CostClass, Epoch, Incarnation, Name};
 use antfarm_planted::{Bug, planted};
-use antfarm_protocol::{AttemptRef, ClassSlots, Goodbye, Heartbeat, Hello, Load, QueenMessage, Welcome};
+use antfarm_protocol::session::ToForager;
+use antfarm_protocol::{AttemptRef, ClassSlots, Goodbye, Heartbeat, Hello, Load, Welcome};
 use antfarm_storage::StorageError;
 use tokio::sync::mpsc;
 
@@ -22,7 +23,6 @@ use crate::config::{ForagerConfig, QueenAddress};
 use crate::epoch_file::EpochFile;
 use crate::journal::Registration;
 use crate::keeper::KeeperKind;
-use crate::report::Report;
 use crate::session::{self, Event, Outgoing, SessionNo};
 use binding::Binding;
 pub(crate) use identity::Identity;
@@ -131,7 +131,7 @@ impl Cluster {
     }
 
     /// Checks a message's epoch and incarnation, and returns whether to handle it. A higher epoch is persisted first.
-    pub(super) fn check_message(&mut self, session: SessionNo, message: &QueenMessage) -> Result<bool, StorageError> {
+    pub(super) fn check_message(&mut self, session: SessionNo, message: &ToForager) -> Result<bool, StorageError> {
         if !self.sessions.is_open(session) {
             return Ok(false);
         }
@@ -140,7 +140,7 @@ impl Cluster {
             match epoch.cmp(&self.epoch()) {
                 Ordering::Less if !planted(Bug::LowerEpochHeard) => {
                     self.stale_messages += 1;
-                    tracing::warn!(kind = message.type_name(), %epoch, seen = %self.epoch(), "rejected a message with a stale epoch");
+                    tracing::warn!(%epoch, seen = %self.epoch(), "rejected a message with a stale epoch");
                     return Ok(false);
                 }
                 Ordering::Less | Ordering::Equal => {}
@@ -155,7 +155,7 @@ impl Cluster {
         let (addressee, own) = (message.addressee(), self.identity.incarnation());
         if addressee.is_some() && addressee != own {
             self.stale_messages += 1;
-            tracing::warn!(kind = message.type_name(), ?addressee, ?own, "ignored a message for another incarnation");
+            tracing::warn!(?addressee, ?own, "ignored a message for another incarnation");
             return Ok(false);
         }
         Ok(true)
@@ -217,10 +217,10 @@ impl Cluster {
             draining,
             running: launched(false).collect(),
             unstarted: table.queued_and_staged().chain(launched(true)).collect(),
-            ended: table.ended().map(Report::attempt).collect(),
+            ended: table.ended().map(|end| end.attempt).collect(),
         };
         self.sessions.record_hello(session, self.env.boot_time());
-        self.sessions.send(session, hello.into());
+        self.sessions.send(session, Box::new(hello));
     }
 
     pub(super) fn send_hello_to_leader(&mut self, table: &AttemptTable, draining: bool) {
@@ -233,7 +233,7 @@ impl Cluster {
     pub(super) fn send_state(&mut self, session: SessionNo, table: &AttemptTable, draining: bool) {
         self.send_hello(session, table, draining);
         self.sessions.record_state_sent(session, self.epoch.seen());
-        table.ended().for_each(|report| self.sessions.report(session, report));
+        table.ended().for_each(|report| self.sessions.send(session, report.clone()));
     }
 
     pub(super) fn heartbeat_due_in(&self, monotonic: Duration) -> Duration {
@@ -258,14 +258,14 @@ impl Cluster {
             load: Load { running, load_average_percent: self.keeper_kind.load_average_percent() },
             running_digest: table.digest(),
         };
-        self.sessions.send(session, heartbeat.into());
+        self.sessions.send(session, heartbeat);
     }
 
     /// Makes every session send a `forager.goodbye` message, which gives up the lease, when it closes. The event loop
     /// must not run another iteration afterwards.
     pub(super) fn prepare_goodbye(&self, table: &AttemptTable) {
         assert_eq!(table.running_count(), 0, "a goodbye gives up the lease");
-        let ended = table.ended().map(Report::attempt).collect();
+        let ended = table.ended().map(|end| end.attempt).collect();
         self.sessions.set_goodbye(Goodbye { name: self.config.name.clone(), process: self.identity.process(), ended });
     }
 

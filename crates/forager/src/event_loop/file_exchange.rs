@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use antfarm_model::ContentDigest;
-use antfarm_protocol::{AttemptRef, BundleChunk, Extension, InputsPage, Transfers};
+use antfarm_protocol::session::ToQueen;
+use antfarm_protocol::{AttemptRef, BundleChunk, InputsPage, Transfers};
 use tokio::sync::oneshot;
 
 use super::sessions::Sessions;
@@ -37,11 +38,11 @@ impl FileExchange {
         sessions.try_send_to_leader(match request {
             Request::Bundle(read, reply) => {
                 self.chunks.insert((read.digest, read.offset), reply);
-                Extension::BundleRead(read)
+                ToQueen::ReadBundle(read)
             }
             Request::Inputs(read, reply) => {
                 self.pages.insert((read.attempt, read.from), reply);
-                Extension::InputsRead(read)
+                ToQueen::ReadInputs(read)
             }
         });
     }
@@ -83,9 +84,7 @@ impl FileExchange {
     pub(super) fn send_reports(&mut self, files: &Files, table: &AttemptTable, sessions: &Sessions, now: Duration) {
         if self.is_store_report_due {
             // Without a result yet, the first check asks for a report again.
-            self.is_store_report_due = files
-                .store_report()
-                .is_some_and(|report| !sessions.try_send_to_leader(Extension::ForagerStore(report)));
+            self.is_store_report_due = files.store_report().is_some_and(|report| !sessions.try_send_to_leader(report));
         }
         match self.transfers_due_at {
             Some(due_at) if due_at <= now => self.send_transfers(table, sessions, now),
@@ -100,9 +99,7 @@ impl FileExchange {
             transfer.error = None;
         }
         let has_any = !transfers.is_empty();
-        if (has_any || self.has_listed_transfers)
-            && sessions.try_send_to_leader(Extension::Transfers(Transfers { transfers }))
-        {
+        if (has_any || self.has_listed_transfers) && sessions.try_send_to_leader(Transfers { transfers }) {
             self.has_listed_transfers = has_any;
         }
         self.transfers_due_at =

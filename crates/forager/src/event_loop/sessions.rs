@@ -7,14 +7,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use antfarm_model::{Epoch, MemberId, Name, ProtocolLevel};
-use antfarm_protocol::{AttemptUsage, Extension, ForagerMessage, Goodbye, MemberAddress, Welcome};
+use antfarm_protocol::session::{AttemptEnd, ToQueen};
+use antfarm_protocol::{Goodbye, MemberAddress, Welcome};
 use antfarm_storage::QueueLength;
 use tokio::sync::mpsc;
 
 use crate::cluster_identity::ClusterIdentity;
 use crate::config::QueenAddress;
-use crate::report::Report;
-use crate::session::{Context, Event, OUTGOING_MESSAGES, Outgoing, Queued, SessionNo};
+use crate::session::{Context, Event, OUTGOING_MESSAGES, Outgoing, SessionNo};
 
 use connectors::Connectors;
 
@@ -35,7 +35,7 @@ struct Session {
     address: QueenAddress,
     cluster: ClusterIdentity,
     outgoing: Outgoing,
-    outbox: Vec<Queued>,
+    outbox: Vec<ToQueen>,
     /// The queen's id, known after its welcome.
     member: Option<MemberId>,
     /// The send time of the oldest hello that no leader has answered, on the boot-time clock.
@@ -216,50 +216,36 @@ impl Sessions {
     }
 
     /// Queues a message, to be sent at the end of the iteration.
-    pub(super) fn send(&mut self, session: SessionNo, message: ForagerMessage) {
+    pub(super) fn send(&mut self, session: SessionNo, message: impl Into<ToQueen>) {
         if let Some(session) = self.open.get_mut(&session) {
             session.outbox.push(message.into());
         }
     }
 
-    /// Queues an attempt's final report, to be sent at the end of the iteration.
-    pub(super) fn report(&mut self, session: SessionNo, report: &Report) {
-        if let Some(session) = self.open.get_mut(&session) {
-            let outputs = report.outputs().copied().map(Box::new);
-            let usage = report.usage().map(|usage| Box::new(AttemptUsage { attempt: report.attempt(), usage }));
-            session.outbox.push(Queued {
-                message: report.message().clone(),
-                masked: report.is_masked(),
-                outputs,
-                usage,
-            });
-        }
-    }
-
-    /// Sends an extension message on a session immediately. The message is dropped if the session has closed or its
+    /// Sends a message on a session immediately. The message is dropped if the session has closed or its
     /// queue is full.
-    pub(super) fn reply(&self, session: SessionNo, extension: Extension) {
+    pub(super) fn reply(&self, session: SessionNo, message: impl Into<ToQueen>) {
         if let Some(session) = self.open.get(&session) {
-            let _ = session.outgoing.extensions.try_send(extension); // if this fails, the queen's request times out
+            let _ = session.outgoing.droppable.try_send(message.into()); // if this fails, the queen's request times out
         }
     }
 
-    /// Sends an extension message to the leader immediately. Returns false if there is no leader, or its queue is full.
-    pub(super) fn try_send_to_leader(&self, extension: Extension) -> bool {
+    /// Sends a message to the leader immediately. Returns false if there is no leader, or its queue is full.
+    pub(super) fn try_send_to_leader(&self, message: impl Into<ToQueen>) -> bool {
         let leader = self.leader.and_then(|leader| self.open.get(&leader));
-        leader.is_some_and(|leader| leader.outgoing.extensions.try_send(extension).is_ok())
+        leader.is_some_and(|leader| leader.outgoing.droppable.try_send(message.into()).is_ok())
     }
 
     /// Queues an attempt's final report for the leader. If there is no leader, the report is sent after the hello to
     /// the next leader.
-    pub(super) fn report_to_leader(&mut self, report: &Report) {
+    pub(super) fn report_to_leader(&mut self, report: &AttemptEnd) {
         if let Some(leader) = self.leader {
-            self.report(leader, report);
+            self.send(leader, report.clone());
         }
     }
 
     /// Queues a message for the leader, ahead of the other messages of this iteration.
-    pub(super) fn send_to_leader_first(&mut self, message: ForagerMessage) {
+    pub(super) fn send_to_leader_first(&mut self, message: impl Into<ToQueen>) {
         if let Some(leader) = self.leader.and_then(|leader| self.open.get_mut(&leader)) {
             leader.outbox.insert(0, message.into());
         }
@@ -268,7 +254,9 @@ impl Sessions {
     /// The number of queued messages, if all of them are results.
     pub(super) fn queued_results(&self) -> Option<usize> {
         let mut queued = self.open.values().flat_map(|session| &session.outbox);
-        queued.try_fold(0, |count, queued| matches!(queued.message, ForagerMessage::Result(_)).then_some(count + 1))
+        queued.try_fold(0, |count, queued| {
+            matches!(queued, ToQueen::Ended(end) if end.ending.is_result()).then_some(count + 1)
+        })
     }
 
     /// Passes queued messages to the connection tasks. Drops a session whose queue is full or whose task has ended;
@@ -308,7 +296,7 @@ impl Sessions {
             while !open.is_empty() {
                 match events.recv().await {
                     Some(Event::Closed { session }) => open.retain(|other| *other != session),
-                    Some(Event::Opened { .. } | Event::Received { .. } | Event::Extension { .. }) => {}
+                    Some(Event::Opened { .. } | Event::Received { .. }) => {}
                     None => break,
                 }
             }

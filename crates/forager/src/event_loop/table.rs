@@ -7,15 +7,15 @@ use std::collections::{BTreeMap, HashSet, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
-use antfarm_model::{CostClass, EffectClass};
-use antfarm_protocol::{Assign, AttemptRef, MAX_ATTEMPTS, RunningDigest, Work};
+use antfarm_model::{CostClass, EffectClass, Span};
+use antfarm_protocol::session::{Assignment, AttemptEnd, Task};
+use antfarm_protocol::{AttemptRef, MAX_ATTEMPTS, RunningDigest};
 use antfarm_storage::QueueLength;
 
 use crate::attempt::Stop;
 use crate::files::WantedOutputs;
 use crate::journal::{JournalState, OpenAttempt, Record};
 use crate::process::ProcessMark;
-use crate::report::Report;
 use crate::runner::Run;
 use queue::Queue;
 pub(super) use transfers::{Staged, Upload};
@@ -32,7 +32,7 @@ pub(crate) struct AttemptTable {
     running: BTreeMap<AttemptRef, Running>,
     unstarted: Queue,
     staged: BTreeMap<AttemptRef, Staged>,
-    ended: BTreeMap<AttemptRef, Report>,
+    ended: BTreeMap<AttemptRef, AttemptEnd>,
     ended_bytes: usize,
     /// Never iterated, so its order cannot affect a simulation.
     recent: HashSet<AttemptRef>,
@@ -49,9 +49,11 @@ pub(crate) struct AttemptTable {
 /// An attempt that is running, or will be launched at the end of the current event loop iteration.
 pub(super) struct Running {
     /// The assignment. `None` if a previous forager process started the attempt.
-    pub(super) assign: Option<Arc<Assign>>,
+    pub(super) assign: Option<Arc<Assignment>>,
     pub(super) effects: EffectClass,
     pub(super) mark: u64,
+    /// The disconnect grace: how long the attempt may outlive the lease.
+    pub(super) grace: Span,
     /// When the attempt took its slot, on the monotonic clock.
     pub(super) began: Duration,
     /// The files to store once the program has succeeded.
@@ -81,16 +83,17 @@ pub(super) enum AttemptState<'a> {
     /// The attempt is running, or is about to be launched.
     Running(&'a mut Running),
     /// The attempt has ended, and the leader has not confirmed its report yet.
-    Ended(&'a Report),
+    Ended(&'a AttemptEnd),
     /// The attempt has ended, and the leader recently confirmed its report.
     Confirmed,
 }
 
 impl Running {
-    fn new(open: OpenAttempt, assign: Option<Arc<Assign>>, began: Duration, run: Option<Run>) -> Self {
+    fn new(open: OpenAttempt, assign: Option<Arc<Assignment>>, began: Duration, run: Option<Run>) -> Self {
         let OpenAttempt { mark, class, effects, process, outputs, success: _ } = open;
         let (upload, is_stopping, is_cancel_ignored) = (None, false, false);
         Self {
+            grace: Span(assign.as_ref().map_or(0, |assign| assign.task.options.grace_ms)),
             assign,
             effects,
             mark,
@@ -146,11 +149,16 @@ impl Running {
 
 impl AttemptTable {
     /// Restores the unconfirmed reports and running attempts of the previous forager process.
-    pub(super) fn recovered(journaled: JournalState, run: impl Fn(AttemptRef) -> Run) -> Self {
+    pub(super) fn recovered(
+        journaled: JournalState,
+        graces: &BTreeMap<AttemptRef, Span>,
+        run: impl Fn(AttemptRef) -> Run,
+    ) -> Self {
         let mut table = Self::default();
         journaled.reports.into_values().for_each(|report| table.add_report(report));
         for (attempt, open) in journaled.open {
-            table.add(attempt, Running::new(open, None, Duration::ZERO, Some(run(attempt))));
+            let grace = graces.get(&attempt).copied().unwrap_or_default();
+            table.add(attempt, Running { grace, ..Running::new(open, None, Duration::ZERO, Some(run(attempt))) });
         }
         table
     }
@@ -167,11 +175,6 @@ impl AttemptTable {
         } else {
             AttemptState::New
         }
-    }
-
-    /// Whether the attempt is running, queued or staged.
-    pub(super) fn is_open(&self, attempt: &AttemptRef) -> bool {
-        self.running.contains_key(attempt) || self.unstarted.contains(attempt) || self.staged.contains_key(attempt)
     }
 
     /// Whether there is room to track one more attempt until it is confirmed.
@@ -191,17 +194,17 @@ impl AttemptTable {
     }
 
     /// Queues an attempt, or replaces the assignment of one that is queued or staged.
-    pub(super) fn enqueue(&mut self, assign: Assign, now: Duration) {
+    pub(super) fn enqueue(&mut self, assign: Assignment, now: Duration) {
         self.enqueue_as(assign, now, false);
     }
 
     /// `is_prefetched` refers to the automatic prefetch, whose short attempts may overtake each other.
-    pub(super) fn enqueue_as(&mut self, assign: Assign, now: Duration, is_prefetched: bool) {
+    pub(super) fn enqueue_as(&mut self, assign: Assignment, now: Duration, is_prefetched: bool) {
         if let Some(staged) = self.staged.get_mut(&assign.attempt) {
             (staged.assign, staged.since) = (assign, now);
             return;
         }
-        let class = assign.work.class.index();
+        let class = assign.task.class.index();
         if self.unstarted.insert(assign, now, is_prefetched) {
             self.taken[class] += 1;
             self.queued[class] += 1;
@@ -209,23 +212,23 @@ impl AttemptTable {
     }
 
     /// Removes an attempt from the queue.
-    pub(super) fn dequeue(&mut self, attempt: &AttemptRef) -> Option<Assign> {
+    pub(super) fn dequeue(&mut self, attempt: &AttemptRef) -> Option<Assignment> {
         let assign = self.unstarted.remove(attempt)?;
-        self.taken[assign.work.class.index()] -= 1;
-        self.queued[assign.work.class.index()] -= 1;
+        self.taken[assign.task.class.index()] -= 1;
+        self.queued[assign.task.class.index()] -= 1;
         Some(assign)
     }
 
     /// Takes a slot for an attempt that is about to be launched.
     pub(super) fn add_running(
         &mut self,
-        assign: Assign,
+        assign: Assignment,
         outputs: Option<Box<WantedOutputs>>,
         mark: u64,
         began: Duration,
         awaits_start: bool,
     ) {
-        let Work { class, effects, .. } = *assign.work;
+        let Task { class, effects, .. } = *assign.task;
         let open = OpenAttempt { outputs, ..OpenAttempt::new(mark, class, effects) };
         self.add(assign.attempt, Running { awaits_start, ..Running::new(open, Some(Arc::new(assign)), began, None) });
     }
@@ -267,9 +270,9 @@ impl AttemptTable {
     }
 
     /// Keeps an attempt's final report until the leader confirms it.
-    pub(super) fn add_report(&mut self, report: Report) {
+    pub(super) fn add_report(&mut self, report: AttemptEnd) {
         self.ended_bytes += report.size();
-        let before = self.ended.insert(report.attempt(), report);
+        let before = self.ended.insert(report.attempt, report);
         assert!(before.is_none(), "an attempt ends once");
     }
 
@@ -299,7 +302,7 @@ impl AttemptTable {
     }
 
     /// The queued attempts in the order in which they start, each with its arrival time.
-    pub(super) fn unstarted(&self) -> impl Iterator<Item = (&Assign, Duration)> {
+    pub(super) fn unstarted(&self) -> impl Iterator<Item = (&Assignment, Duration)> {
         self.unstarted.iter()
     }
 
@@ -308,7 +311,7 @@ impl AttemptTable {
         self.unstarted.iter().map(|(assign, _)| assign.attempt).chain(self.staged.keys().copied())
     }
 
-    pub(super) fn ended(&self) -> impl Iterator<Item = &Report> {
+    pub(super) fn ended(&self) -> impl Iterator<Item = &AttemptEnd> {
         self.ended.values()
     }
 
@@ -361,8 +364,7 @@ impl AttemptTable {
             let started = Record::Started { attempt: *attempt, mark, class, effects };
             let process = running.process.map(|process| Record::Process { attempt: *attempt, process });
             let outputs = running.outputs.clone().map(|outputs| Record::Outputs { attempt: *attempt, outputs });
-            let success = running.upload.as_ref().map(|upload| upload.success.clone());
-            let succeeded = success.map(|success| Record::Succeeded { attempt: *attempt, success });
+            let succeeded = running.upload.as_ref().map(|upload| Record::Uploading(upload.success.clone()));
             std::iter::once(started).chain(outputs).chain(process).chain(succeeded)
         });
         started.chain(self.ended.values().map(|report| Record::Ended(vec![report.clone()])))

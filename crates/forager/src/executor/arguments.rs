@@ -3,8 +3,7 @@
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
-use antfarm_model::{InvalidVariable, MAX_ARGUMENT_BYTES, OutputFormat, check_variable_name, pointer};
-use serde::Deserialize;
+use antfarm_model::{InvalidVariable, MAX_ARGUMENT_BYTES, check_variable_name, pointer};
 use serde_json::value::RawValue;
 
 use crate::config::{Field, Form, Part, Template};
@@ -70,51 +69,16 @@ pub(super) fn fill(argv: &[Template], json: &str) -> Result<Vec<String>, Argumen
     Ok(arguments)
 }
 
-/// The arguments of the shell tool.
-#[derive(Deserialize)]
-pub(super) struct ShellCall<'a> {
-    pub(super) run: String,
-    pub(super) output: Option<OutputFormat>,
-    #[serde(borrow)]
-    env: BTreeMap<String, &'a RawValue>,
-}
-
-impl<'a> ShellCall<'a> {
-    pub(super) fn parse(json: &'a str) -> Result<Self, ArgumentError> {
-        serde_json::from_str(json).map_err(|_| ArgumentError::NotShell)
-    }
-
-    /// The node's `args` as environment variables.
-    pub(super) fn variables(&self) -> Result<Vec<(String, String)>, ArgumentError> {
-        let mut budget = Budget::default();
-        let variables = self.env.iter().map(|(name, json)| {
-            check_variable_name(name).map_err(|why| ArgumentError::Variable(name.clone(), why))?;
-            let value = text(name, json.get())?;
-            budget.spend(name.len() + 1 + value.len(), || format!("the environment variable {name}"))?;
-            Ok((name.clone(), value.into_owned()))
-        });
-        variables.collect()
-    }
-}
-
-/// The arguments of the shell tool for a node with `persistent`.
-#[derive(Deserialize)]
-pub(super) struct ShellWorkerCall<'a> {
-    /// The script that starts a worker.
-    pub(super) worker: String,
-    #[serde(borrow)]
-    pub(super) args: &'a RawValue,
-}
-
-impl<'a> ShellWorkerCall<'a> {
-    /// The leader writes `worker` first, so the arguments need not be parsed for this.
-    pub(super) fn matches(json: &str) -> bool {
-        json.starts_with(r#"{"worker":"#)
-    }
-
-    pub(super) fn parse(json: &'a str) -> Result<Self, ArgumentError> {
-        serde_json::from_str(json).map_err(|_| ArgumentError::NotShell)
-    }
+/// A node's `args` as environment variables.
+pub(super) fn variables(args: &BTreeMap<String, &RawValue>) -> Result<Vec<(String, String)>, ArgumentError> {
+    let mut budget = Budget::default();
+    let variables = args.iter().map(|(name, json)| {
+        check_variable_name(name).map_err(|why| ArgumentError::Variable(name.clone(), why))?;
+        let value = text(name, json.get())?;
+        budget.spend(name.len() + 1 + value.len(), || format!("the environment variable {name}"))?;
+        Ok((name.clone(), value.into_owned()))
+    });
+    variables.collect()
 }
 
 /// Returns a string unquoted, and any other value as its JSON text, so that numbers keep their digits.

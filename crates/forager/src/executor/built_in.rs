@@ -6,7 +6,8 @@ mod spin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use antfarm_protocol::{FailureKind, JsonText, Outcome};
+use antfarm_protocol::session::{Ending, Failure};
+use antfarm_protocol::{FailureKind, JsonText};
 use serde::Deserialize;
 use tokio::sync::oneshot;
 
@@ -36,7 +37,7 @@ struct Milliseconds {
 }
 
 #[derive(Deserialize)]
-struct Failure {
+struct FailArgs {
     #[serde(default)]
     message: Option<String>,
 }
@@ -55,11 +56,11 @@ impl BuiltIn {
     }
 
     /// Returns the outcome of a tool that finishes instantly, and so needs no task and no start record in the journal.
-    pub(crate) fn instant_outcome(self, args: &JsonText, result_bytes: usize) -> Option<Outcome> {
+    pub(crate) fn instant_outcome(self, args: &JsonText, result_bytes: usize) -> Option<Ending> {
         match self {
             Self::Noop => Some(succeeded()),
             Self::Echo if args.as_str().len() > result_bytes => Some(too_large(result_bytes)),
-            Self::Echo => Some(Outcome::Succeeded { result: args.clone() }),
+            Self::Echo => Some(Ending::success(args.clone())),
             Self::Fail => Some(fail(args)),
             Self::Append | Self::Sleep | Self::Spin => None,
         }
@@ -68,7 +69,7 @@ impl BuiltIn {
 
 /// Runs a built-in tool until it finishes or is stopped. Dropping the sender of `stop` interrupts the tool.
 pub(crate) async fn run(tool: BuiltIn, job: &Job, context: &Context, stop: oneshot::Receiver<StopCause>) -> End {
-    let args = &job.assign.work.args;
+    let args = job.assign.task.command.args();
     let work = async {
         match tool {
             BuiltIn::Append => append::append(job, context).await.err().unwrap_or_else(succeeded),
@@ -93,7 +94,7 @@ pub(crate) async fn run(tool: BuiltIn, job: &Job, context: &Context, stop: onesh
 async fn with_args<T: for<'a> Deserialize<'a>, F: Future<Output = ()>>(
     args: &JsonText,
     work: impl FnOnce(T) -> F,
-) -> Outcome {
+) -> Ending {
     match read::<T>(args) {
         Ok(read) => {
             work(read).await;
@@ -103,14 +104,14 @@ async fn with_args<T: for<'a> Deserialize<'a>, F: Future<Output = ()>>(
     }
 }
 
-fn read<T: for<'a> Deserialize<'a>>(args: &JsonText) -> Result<T, Outcome> {
+fn read<T: for<'a> Deserialize<'a>>(args: &JsonText) -> Result<T, Ending> {
     serde_json::from_str(args.as_str())
         .map_err(|error| failed(FailureKind::NotStarted, format!("invalid arguments for the tool: {error}")))
 }
 
-fn fail(args: &JsonText) -> Outcome {
+fn fail(args: &JsonText) -> Ending {
     // Arguments without a valid `message`, including `null`, select the default message.
-    let message = read::<Failure>(args).ok().and_then(|failure| failure.message);
+    let message = read::<FailArgs>(args).ok().and_then(|failure| failure.message);
     let message: String =
         message.unwrap_or_else(|| "it was asked to fail".into()).chars().take(MESSAGE_CHARACTERS).collect();
     failed(FailureKind::Exit, message)
@@ -119,15 +120,15 @@ fn fail(args: &JsonText) -> Outcome {
 /// The maximum length of the `fail` tool's failure message.
 const MESSAGE_CHARACTERS: usize = 1_024;
 
-fn succeeded() -> Outcome {
-    Outcome::Succeeded { result: JsonText::null() }
+fn succeeded() -> Ending {
+    Ending::success(JsonText::null())
 }
 
-fn failed(kind: FailureKind, message: impl Into<Arc<str>>) -> Outcome {
-    Outcome::Failed { kind, message: message.into() }
+fn failed(kind: FailureKind, message: impl Into<Arc<str>>) -> Ending {
+    Ending::Failed(Failure { kind, message: message.into(), permanent: false })
 }
 
-fn too_large(limit: usize) -> Outcome {
+fn too_large(limit: usize) -> Ending {
     let message = format!(
         "the result is larger than {limit} bytes: store it elsewhere and return its location, or raise limits.result_bytes"
     );

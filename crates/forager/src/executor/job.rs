@@ -5,8 +5,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use antfarm_env::Env;
-use antfarm_model::{FilePattern, Name, Span};
-use antfarm_protocol::Assign;
+use antfarm_model::Name;
+use antfarm_protocol::session::Assignment;
 use antfarm_storage::Disk;
 
 use crate::attempt::{Allocation, ResultLimit, WorkerBundle};
@@ -14,26 +14,18 @@ use crate::attempt::{Allocation, ResultLimit, WorkerBundle};
 /// An attempt to execute.
 #[derive(Debug)]
 pub(crate) struct Job {
-    pub(crate) assign: Arc<Assign>,
+    pub(crate) assign: Arc<Assignment>,
     /// A random number that identifies the attempt's processes. It is set in their environment and recorded in the
     /// journal.
     pub(crate) mark: u64,
-    /// The disconnect grace: how long the attempt may outlive the lease.
-    pub(crate) grace: Span,
-    /// The idempotency key, if the leader sent one separately from the assignment.
-    pub(crate) key: Option<String>,
     /// The absolute path of the attempt's private directory, if it has files.
     pub(crate) directory: Option<PathBuf>,
     /// The graph's bundle, if the attempt runs in a worker.
     pub(crate) bundle: Option<WorkerBundle>,
-    /// The files to store after a success.
-    pub(crate) outputs: Vec<FilePattern>,
     /// The attempt's resources, if it has a request.
     pub(crate) allocation: Option<Box<Allocation>>,
     /// How long a persistent attempt may wait in the keeper for a slot. `None` if it has one.
     pub(crate) slot_wait: Option<Duration>,
-    /// Whether the attempt counts against a rate limit.
-    pub(crate) has_rate: bool,
 }
 
 /// The context that all attempts of a forager share.

@@ -4,11 +4,10 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use antfarm_model::{Manifest, Name, SHELL_TOOL};
-use antfarm_protocol::Work;
+use antfarm_model::{Manifest, Name};
+use antfarm_protocol::session::{Command, Files, Task};
 
 use crate::config::{BUILT_IN, ForagerConfig, ForagerOptions, OnMasked, ProgramOptions};
-use crate::executor::arguments::ShellWorkerCall;
 use crate::executor::built_in::BuiltIn;
 use crate::keeper_level::KeeperLevel;
 
@@ -37,11 +36,11 @@ impl Program {
         }
     }
 
-    /// Whether an attempt with these arguments runs in a worker.
-    pub(crate) fn is_persistent(&self, args: &str) -> bool {
+    /// Whether an attempt with this command runs in a worker.
+    pub(crate) fn is_persistent(&self, command: &Command) -> bool {
         match self {
             Self::Configured { options, .. } => options.persistent,
-            Self::Shell { .. } => ShellWorkerCall::matches(args),
+            Self::Shell { .. } => matches!(command, Command::Worker(_)),
         }
     }
 
@@ -95,18 +94,26 @@ impl Tools {
         self.0.get(name)
     }
 
-    pub(crate) fn is_program(&self, work: &Work) -> bool {
-        matches!(self.find(&work.tool), Some(Tool::Program(_)))
+    pub(crate) fn is_program(&self, task: &Task) -> bool {
+        matches!(self.find(&task.tool), Some(Tool::Program(_)))
     }
 
-    pub(crate) fn is_persistent(&self, work: &Work) -> bool {
-        matches!(self.find(&work.tool), Some(Tool::Program(program)) if program.is_persistent(work.args.as_str()))
+    pub(crate) fn is_persistent(&self, task: &Task) -> bool {
+        matches!(self.find(&task.tool), Some(Tool::Program(program)) if program.is_persistent(&task.command))
     }
 
     /// The tool's name or the node's script, if the attempt runs in a worker.
-    pub(crate) fn worker_name(&self, work: &Work) -> Option<String> {
-        let script = || ShellWorkerCall::parse(work.args.as_str()).ok().filter(|_| work.tool.as_str() == SHELL_TOOL);
-        self.is_persistent(work).then(|| script().map_or_else(|| work.tool.to_string(), |call| call.worker))
+    pub(crate) fn worker_name(&self, task: &Task) -> Option<String> {
+        match &task.command {
+            Command::Worker(worker) => Some(worker.call()?.worker),
+            Command::Tool(_) | Command::Script(_) => self.is_persistent(task).then(|| task.tool.to_string()),
+        }
+    }
+
+    /// The attempt's files. A tool that may not receive files runs without the bundle.
+    pub(crate) fn files_of<'a>(&self, task: &'a Task) -> Option<&'a Files> {
+        let files = task.options.files.as_ref()?;
+        matches!(self.find(&task.tool), Some(Tool::Program(program)) if program.allows_files()).then_some(files)
     }
 
     /// The names of all tools, sorted.

@@ -5,8 +5,9 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use antfarm_files::{Bundle, PlaceError, Placer};
-use antfarm_model::{Name, PERMANENT_FAILURE};
-use antfarm_protocol::{AttemptRef, FailureKind, InputSource, InputsRead, Outcome, TaskFiles};
+use antfarm_model::Name;
+use antfarm_protocol::session::{Failure, Files};
+use antfarm_protocol::{AttemptRef, FailureKind, InputSource, InputsRead};
 use antfarm_store::{DownloadError, Source};
 
 use super::archives::Archive;
@@ -24,7 +25,7 @@ const MAX_SOURCES: usize = 1 << 20;
 #[derive(Debug)]
 pub(crate) enum DownloadFailure {
     /// The attempt fails with this outcome.
-    Failed(Outcome),
+    Failed(Failure),
     /// The forager does not see the cluster's store, so another forager must run the attempt.
     WrongStore,
 }
@@ -56,14 +57,14 @@ enum StagingError {
     Inputs(#[from] DownloadError),
 }
 
-pub(super) fn start(context: Arc<Context>, files: TaskFiles, graph: Name, target: Target) -> Transfer {
+pub(super) fn start(context: Arc<Context>, attempt: AttemptRef, files: Files, graph: Name, target: Target) -> Transfer {
     let (transfer, meter, mut cancelled) = Transfer::new();
     context.env.clone().spawn(async move {
         // The removal that the event loop starts may come before a cancelled task's last write.
-        let Some(result) = stage(&context, &files, &target, &meter, &mut cancelled).await else {
+        let Some(result) = stage(&context, attempt, &files, &target, &meter, &mut cancelled).await else {
             return target.directory.into_iter().for_each(Directory::discard);
         };
-        let event = FilesEvent::Downloaded(files.attempt, result.map_err(|error| error.into_failure(&graph)));
+        let event = FilesEvent::Downloaded(attempt, result.map_err(|error| error.into_failure(&graph)));
         let _ = context.events.send(event).await; // the event loop may have exited
     });
     transfer
@@ -72,7 +73,8 @@ pub(super) fn start(context: Arc<Context>, files: TaskFiles, graph: Name, target
 /// Returns `None` if the transfer was cancelled, and only after the bundle is no longer being unpacked.
 async fn stage(
     context: &Context,
-    files: &TaskFiles,
+    attempt: AttemptRef,
+    files: &Files,
     target: &Target,
     meter: &Meter,
     cancelled: &mut Cancelled,
@@ -87,13 +89,13 @@ async fn stage(
     let inputs = async {
         unpacked?;
         let Some(path) = path.filter(|_| files.has_inputs) else { return Ok(()) };
-        place_inputs(context, files.attempt, path, meter).await
+        place_inputs(context, attempt, path, meter).await
     };
     unless_cancelled(cancelled, inputs).await
 }
 
 /// Also waits for the store check, so that no program starts whose outputs this forager cannot store.
-async fn find_bundle(context: &Context, files: &TaskFiles, meter: &Meter) -> Result<Option<Arc<Bundle>>, StagingError> {
+async fn find_bundle(context: &Context, files: &Files, meter: &Meter) -> Result<Option<Arc<Bundle>>, StagingError> {
     if !files.outputs.is_empty() {
         context.store.checked(meter).await?;
     }
@@ -148,20 +150,19 @@ impl From<Mismatch> for StagingError {
 
 impl StagingError {
     fn into_failure(self, graph: &Name) -> DownloadFailure {
-        let is_permanent = match &self {
+        let permanent = match &self {
             Self::WrongStore => return DownloadFailure::WrongStore,
             Self::Fetch(_) | Self::Directory { .. } | Self::Archive { .. } => false,
             Self::TooManySources | Self::NoOutputs { .. } => true,
             Self::Unpack(error) => !error.is_transient(),
             Self::Inputs(error) => error.is_permanent(),
         };
-        let prefix = if is_permanent { PERMANENT_FAILURE } else { "" };
         let remedy = self.producer_to_rerun().map(|producer| {
             let node = producer.split_once('[').map_or(producer, |(node, _)| node);
             format!("; to produce them again, run `antfarm graph retry {graph} --from {node}`")
         });
-        let message = format!("{prefix}{self}{}", remedy.unwrap_or_default());
-        DownloadFailure::Failed(failure(FailureKind::NotStarted, message))
+        let message = format!("{self}{}", remedy.unwrap_or_default());
+        DownloadFailure::Failed(Failure { permanent, ..failure(FailureKind::NotStarted, message) })
     }
 
     fn producer_to_rerun(&self) -> Option<&str> {

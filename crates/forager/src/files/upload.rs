@@ -4,8 +4,9 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use antfarm_model::{FilePattern, Namespace, ObjectKey, Outputs, ResourceUsage};
-use antfarm_protocol::{AttemptRef, FailureKind, JsonText, Outcome, TaskFiles};
+use antfarm_model::{FilePattern, Namespace, ObjectKey, Outputs};
+use antfarm_protocol::session::{Failure, Files};
+use antfarm_protocol::{AttemptRef, FailureKind};
 use antfarm_store::UploadError;
 
 use super::transfer::{Meter, Transfer, unless_cancelled};
@@ -25,17 +26,8 @@ pub(crate) struct WantedOutputs {
     pub(crate) patterns: Vec<FilePattern>,
 }
 
-/// The result of a program, which is reported once its outputs are stored.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct ProgramSuccess {
-    pub(crate) result: JsonText,
-    /// Whether masking a secret changed the result.
-    pub(crate) masked: bool,
-    pub(crate) usage: Option<ResourceUsage>,
-}
-
 impl WantedOutputs {
-    pub(crate) fn of(files: &TaskFiles) -> Option<Self> {
+    pub(crate) fn of(files: &Files) -> Option<Self> {
         let namespace = files.namespace.filter(|_| !files.outputs.is_empty())?;
         Some(Self { namespace, patterns: files.outputs.clone() })
     }
@@ -48,7 +40,7 @@ pub(super) fn start(context: Arc<Context>, attempt: AttemptRef, wanted: WantedOu
         let key = ObjectKey { namespace: wanted.namespace, graph, node, index, fence };
         let uploaded = upload(&context, key, &path, &wanted.patterns, &meter);
         if let Some(result) = unless_cancelled(&mut cancelled, uploaded).await {
-            let event = FilesEvent::Uploaded(attempt, result.map_err(|error| outcome_of(&error)));
+            let event = FilesEvent::Uploaded(attempt, result.map_err(|error| failure_of(&error)));
             let _ = context.events.send(event).await; // the event loop may have exited
         }
     });
@@ -82,6 +74,6 @@ async fn upload(
 }
 
 /// The leader does not retry a bad result, so a failed upload never repeats a program that has had its effect.
-fn outcome_of(error: &UploadError) -> Outcome {
+fn failure_of(error: &UploadError) -> Failure {
     failure(FailureKind::BadResult, format!("the program succeeded, but its outputs are missing or unusable: {error}"))
 }

@@ -1,11 +1,11 @@
 //! Tests that the attempt history survives restarts, stays bounded, and correctly reports the time since which it is
 //! complete.
 
-use antfarm_model::{CostClass, Epoch, GraphNo, Name, NodeNo};
-use antfarm_protocol::{JsonText, Work};
+use antfarm_protocol::JsonText;
 use antfarm_storage::MemoryDisk;
 
 use super::*;
+use crate::runner::harness;
 
 const PATH: &str = "/f/history";
 
@@ -21,19 +21,14 @@ fn open(disk: &Arc<dyn Disk>, incarnation: Option<u64>, now: u64) -> History {
 }
 
 fn start(history: &mut History, fence: u64, effects: EffectClass) -> AttemptRef {
-    let name = Name::new("n").expect("it is valid");
-    let args = JsonText::new(format!("\"{}\"", "é".repeat(200))).expect("it is JSON");
-    let (graph_id, node_id, class) = (name.clone(), name.clone(), CostClass::Io);
-    let work = Arc::new(Work { graph_id, node_id, array: false, tool: name, effects, class, args, timeout_ms: 1 });
-    let attempt = AttemptRef { graph: GraphNo(1), node: NodeNo(0), index: 0, fence: Fence(fence) };
-    let (epoch, incarnation) = (Epoch(1), Incarnation(1));
-    history.started(&Assign { epoch, incarnation, attempt, attempt_number: 1, deadline_ms: None, work }, fence);
-    attempt
+    let assign = harness::assign_as(fence, effects, &format!("\"{}\"", "é".repeat(200)));
+    history.started(&assign, fence);
+    assign.attempt
 }
 
 fn run(history: &mut History, fence: u64, effects: EffectClass) {
     let attempt = start(history, fence, effects);
-    history.ended(&Report::result(attempt, Outcome::Succeeded { result: JsonText::null() }), fence);
+    history.ended(&AttemptEnd::new(attempt, Ending::success(JsonText::null())), fence);
 }
 
 fn read_all(history: &History, from: u64, before: u64) -> (Vec<PastAttempt>, [u64; 2]) {
@@ -56,7 +51,7 @@ fn outcomes_survive_a_restart_and_attempts_that_never_ran_are_omitted() {
     start(&mut history, 10, EffectClass::Irrevocable);
     run(&mut history, 11, EffectClass::Irrevocable);
     let unstarted = start(&mut history, 12, EffectClass::Irrevocable);
-    history.ended(&Report::cancelled(unstarted, false), 12);
+    history.ended(&AttemptEnd::new(unstarted, Ending::Cancelled { started: false }), 12);
     history.commit().expect("a memory disk accepts writes");
     assert_eq!(read_all(&history, 12, 99).0.len(), 1, "only the running one is listed below `from`");
 
@@ -71,7 +66,10 @@ fn the_history_records_the_outcome_as_unknown_if_the_result_is_invalid_or_oversi
     let mut history = open(&disk(), None, 0);
     for (fence, kind) in (1..).zip([FailureKind::Exit, FailureKind::BadResult, FailureKind::ResultTooLarge]) {
         let attempt = start(&mut history, fence, EffectClass::Irrevocable);
-        history.ended(&Report::result(attempt, Outcome::Failed { kind, message: "no".into() }), fence);
+        history.ended(
+            &AttemptEnd::new(attempt, Ending::Failed(Failure { kind, message: "no".into(), permanent: false })),
+            fence,
+        );
     }
     let outcomes: Vec<_> =
         read_all(&history, 0, 99).0.iter().flat_map(|past| &past.end).map(|end| end.outcome).collect();

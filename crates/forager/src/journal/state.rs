@@ -5,11 +5,11 @@ use std::sync::Arc;
 
 use antfarm_model::{CostClass, EffectClass, Incarnation};
 use antfarm_protocol::AttemptRef;
+use antfarm_protocol::session::AttemptEnd;
 
-use crate::files::{ProgramSuccess, WantedOutputs};
+use crate::files::WantedOutputs;
 use crate::journal::record::Record;
 use crate::process::ProcessMark;
-use crate::report::Report;
 
 /// The state that the previous forager process left.
 #[derive(Debug, Default, PartialEq, Eq)]
@@ -19,7 +19,7 @@ pub(crate) struct JournalState {
     /// Attempts that were started and have no journaled outcome.
     pub(crate) open: BTreeMap<AttemptRef, OpenAttempt>,
     /// Final reports that no leader has confirmed.
-    pub(crate) reports: BTreeMap<AttemptRef, Report>,
+    pub(crate) reports: BTreeMap<AttemptRef, AttemptEnd>,
 }
 
 /// A forager process's registration with the cluster.
@@ -41,7 +41,7 @@ pub(crate) struct OpenAttempt {
     pub(crate) process: Option<ProcessMark>,
     pub(crate) outputs: Option<Box<WantedOutputs>>,
     /// The program's result, if it has succeeded and only the upload of `outputs` remains.
-    pub(crate) success: Option<ProgramSuccess>,
+    pub(crate) success: Option<AttemptEnd>,
 }
 
 impl OpenAttempt {
@@ -61,13 +61,14 @@ impl JournalState {
             }
             Record::Process { attempt, process } => self.open.get_mut(&attempt)?.process = Some(process),
             Record::Outputs { attempt, outputs } => self.open.get_mut(&attempt)?.outputs = Some(outputs),
-            Record::Succeeded { attempt, success } => {
-                self.open.get_mut(&attempt).filter(|open| open.outputs.is_some())?.success = Some(success);
+            Record::Uploading(end) => {
+                let open = self.open.get_mut(&end.attempt).filter(|open| open.outputs.is_some())?;
+                open.success = Some(end);
             }
             Record::Ended(reports) => {
                 for report in reports {
-                    self.open.remove(&report.attempt());
-                    self.reports.insert(report.attempt(), report);
+                    self.open.remove(&report.attempt);
+                    self.reports.insert(report.attempt, report);
                 }
             }
             Record::Confirmed(attempts) => {

@@ -16,7 +16,7 @@ use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::{Interval, MissedTickBehavior, interval};
 
 use crate::attempt::{
-    AttemptEvent, AttemptEvents, Ended, Exit, ExitRules, LogRequest, Measurement, ResultLimit, Slice, Start, StopCause,
+    AttemptEvent, AttemptEvents, Ended, Exit, ExitRules, LogRequest, ResultLimit, Slice, Start, StopCause,
     WorkerLimits, interpret_exit,
 };
 use crate::cgroup::AttemptGroup;
@@ -319,9 +319,9 @@ impl Client {
     }
 
     async fn ended(&mut self, attempt: AttemptRef, ended: Ended, rules: &ExitRules) {
-        let (masked, usage) = (ended.masked.is_some(), ended.measurement.map(Measurement::usage));
+        let details = ended.measurement.map(|measurement| measurement.details().into());
         let (end, log) = interpret_exit(ended, rules, self.context.result_bytes.bytes());
-        self.emit(attempt, AttemptEvent::Ended { end, log, masked, usage }).await;
+        self.emit(attempt, AttemptEvent::Ended { end, log, details }).await;
     }
 
     /// Answers a pending log request.

@@ -5,13 +5,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use antfarm_env::{Env, SystemEnvironment};
-use antfarm_model::{CostClass, EffectClass, Epoch, Fence, GraphNo, Incarnation, Name, NodeNo};
-use antfarm_protocol::{Assign, AttemptRef, JsonText, Work};
+use antfarm_model::{CostClass, EffectClass, Epoch, Fence, GraphNo, Incarnation, Name, NodeNo, SHELL_TOOL};
+use antfarm_protocol::session::{Assignment, Command, Options, Task};
+use antfarm_protocol::{AttemptRef, JsonText};
 use antfarm_storage::{Disk, SystemDisk};
 use tokio::sync::{Mutex, mpsc};
 
 use crate::attempt::{AttemptEvent, End, ResultLimit, Stop, StopCause, WorkerLimits};
-use crate::executor::{Context, Job, Tool};
+use crate::executor::{Context, Job, Program, Tool};
 use crate::keeper::{self, Deadlines, KeeperClient, KeeperCommand};
 use crate::process::ProcessMark;
 use crate::runner::{Run, Runner};
@@ -27,24 +28,30 @@ pub(crate) fn name(text: &str) -> Name {
 }
 
 /// An assignment of the tool `t`.
-pub(crate) fn assign(fence: u64, args: &str) -> Assign {
-    let work = Work {
+pub(crate) fn assign(fence: u64, args: &str) -> Assignment {
+    assign_as(fence, EffectClass::Guarded, args)
+}
+
+pub(crate) fn assign_as(fence: u64, effects: EffectClass, args: &str) -> Assignment {
+    let task = Task {
         graph_id: name("g"),
         node_id: name("n"),
         array: true,
         tool: name("t"),
-        effects: EffectClass::Guarded,
+        effects,
         class: CostClass::Io,
-        args: JsonText::new(args).expect("JSON"),
+        command: Command::Tool(JsonText::new(args).expect("JSON")),
+        options: Options::default(),
         timeout_ms: 60_000,
     };
-    Assign {
+    Assignment {
         epoch: Epoch(7),
         incarnation: Incarnation(7),
         attempt: AttemptRef { graph: GraphNo(1), node: NodeNo(2), index: 3, fence: Fence(fence) },
         attempt_number: 2,
         deadline_ms: Some(5_000),
-        work: Arc::new(work),
+        item_key: None,
+        task: Arc::new(task),
     }
 }
 
@@ -91,24 +98,24 @@ impl Harness {
         Self { runner: Runner::new(context, keeper, events), data, events_in: Mutex::new(events_in) }
     }
 
-    pub(crate) fn start(&self, tool: Tool, assign: Assign) -> RunningAttempt<'_> {
+    pub(crate) fn start(&self, tool: Tool, mut assign: Assignment) -> RunningAttempt<'_> {
+        if matches!(&tool, Tool::Program(program) if matches!(**program, Program::Shell { .. })) {
+            let task = Arc::make_mut(&mut assign.task);
+            task.command = Command::new(&name(SHELL_TOOL), task.command.args().clone());
+        }
         self.runner.keeper.set_lease(Deadlines::NEVER);
         let job = Job {
             assign: Arc::new(assign),
-            grace: antfarm_model::Span(0),
-            key: None,
             directory: None,
             bundle: None,
-            outputs: Vec::new(),
             allocation: None,
             slot_wait: None,
-            has_rate: false,
             mark: self.runner.context.env.random(),
         };
         RunningAttempt { run: self.runner.start(tool, job), harness: self }
     }
 
-    pub(crate) async fn end(&self, tool: Tool, assign: Assign) -> End {
+    pub(crate) async fn end(&self, tool: Tool, assign: Assignment) -> End {
         let attempt = assign.attempt;
         let (end, _) = self.start(tool, assign).end().await;
         self.runner.keeper.forget(vec![attempt]);

@@ -7,7 +7,8 @@ use std::time::Duration;
 use antfarm_env::Env;
 use antfarm_model::{Name, ProtocolLevel, TokenSecret};
 use antfarm_planted::{Bug, planted};
-use antfarm_protocol::{Extension, Goodbye};
+use antfarm_protocol::Goodbye;
+use antfarm_protocol::session::Profile;
 use tokio::sync::{Notify, mpsc, oneshot, watch};
 
 use crate::config::QueenAddress;
@@ -16,7 +17,7 @@ use crate::session::reachability::Reachability;
 use crate::session::relay::{Routes, direct_again, through_another_queen};
 use crate::session::socket::{ConnectError, Connection, connect, connect_padded};
 use crate::session::watchdog::Watchdog;
-use crate::session::{Dialer, Event, OUTGOING_EXTENSIONS, OUTGOING_MESSAGES, Outgoing, SessionNo};
+use crate::session::{Dialer, Event, OUTGOING_DROPPABLE, OUTGOING_MESSAGES, Outgoing, SessionNo};
 
 /// The initial reconnect delay, which doubles after each failure.
 const MIN_BACKOFF: Duration = Duration::from_millis(50);
@@ -60,8 +61,8 @@ pub(crate) struct Context {
     pub(crate) retry_now: Notify,
     /// The highest protocol level to offer.
     pub(crate) level: ProtocolLevel,
-    /// The forager's labels and capacity, which every session sends first.
-    pub(crate) announcements: Vec<Extension>,
+    /// What every session sends first.
+    pub(crate) profile: Profile,
     /// The goodbye message, which every session sends last. It is set when the forager stops cleanly.
     pub(crate) goodbye: OnceLock<Goodbye>,
     /// The unique id of the last refused cluster that has the same name as this forager's.
@@ -207,14 +208,14 @@ async fn serve(connection: Connection, address: &QueenAddress, context: &Context
     let is_tunnel = is_relayed || context.dialer.uses_proxy();
     let session = SessionNo(context.next.fetch_add(1, Ordering::Relaxed));
     let (messages, queue) = mpsc::channel(OUTGOING_MESSAGES);
-    let (extensions, extension_queue) = mpsc::channel(OUTGOING_EXTENSIONS);
-    let outgoing = Outgoing { messages, extensions, level };
+    let (droppable, droppable_queue) = mpsc::channel(OUTGOING_DROPPABLE);
+    let outgoing = Outgoing { messages, droppable, level };
     let opened = Event::Opened { session, address: address.clone(), cluster, outgoing };
     context.events.send(opened).await.ok()?;
     let parts = Pump { session, level, is_tunnel, watchdog: &watchdog, context };
     let replacement = tokio::select! {
         biased;
-        reason = pump(socket, parts, queue, extension_queue) => {
+        reason = pump(socket, parts, queue, droppable_queue) => {
             tracing::debug!(queen = %address, %reason, "session closed");
             None
         }

@@ -4,19 +4,17 @@ use std::convert::Infallible;
 use std::time::Duration;
 
 use antfarm_model::ProtocolLevel;
-use antfarm_protocol::{
-    AttemptUsages, Codec, DecodeError, EncodeError, Extension, ForagerMessage, Frame, MAX_MESSAGES,
-};
+use antfarm_protocol::session::ToQueen;
+use antfarm_protocol::session::codec::{ForagerDecoder, Format, FrameError};
+use antfarm_protocol::{Codec, EncodeError, Frame, MAX_MESSAGES};
 use futures_util::stream::{SplitSink, SplitStream};
 use futures_util::{SinkExt, StreamExt};
 use tokio::sync::mpsc;
 use tokio_tungstenite::tungstenite::{self, Message};
 
-use crate::attempt::at_level;
-use crate::session::large_arguments::{LargeArguments, TransferError};
 use crate::session::socket::Socket;
 use crate::session::watchdog::Watchdog;
-use crate::session::{Context, Event, Queued, SessionNo};
+use crate::session::{Context, Event, SessionNo};
 
 /// The read timeout. A live queen answers every heartbeat well within it.
 const READ_TIMEOUT: Duration = Duration::from_secs(30);
@@ -44,10 +42,7 @@ pub(super) enum CloseReason {
     Socket(#[from] tungstenite::Error),
     /// The queen sent an invalid frame.
     #[error(transparent)]
-    Decode(#[from] DecodeError),
-    /// The queen broke the protocol for transferring large arguments.
-    #[error(transparent)]
-    Transfer(#[from] TransferError),
+    Frame(#[from] FrameError),
     /// An outgoing message cannot be encoded, which is a bug.
     #[error(transparent)]
     Encode(#[from] EncodeError),
@@ -67,13 +62,13 @@ pub(super) struct Pump<'a> {
 pub(super) async fn pump(
     socket: Socket,
     pump: Pump<'_>,
-    mut queue: mpsc::Receiver<Queued>,
-    mut extensions: mpsc::Receiver<Extension>,
+    mut queue: mpsc::Receiver<ToQueen>,
+    mut droppable: mpsc::Receiver<ToQueen>,
 ) -> CloseReason {
     let (mut sink, mut stream) = socket.split();
     let Err(reason) = tokio::select! {
         ended = receive(&mut stream, pump) => ended,
-        ended = send(&mut sink, &mut queue, &mut extensions, pump) => ended,
+        ended = send(&mut sink, &mut queue, &mut droppable, pump) => ended,
     };
     // The close handshake is best effort.
     let close = async {
@@ -89,29 +84,19 @@ pub(super) async fn pump(
 async fn receive(stream: &mut SplitStream<Socket>, pump: Pump<'_>) -> Result<Infallible, CloseReason> {
     let Pump { session, level, watchdog, context: &Context { ref events, frame_bytes, .. }, .. } = pump;
     let mut timeout = FIRST_READ_TIMEOUT;
-    let mut arguments = LargeArguments::default();
+    let mut decoder = ForagerDecoder::default();
     loop {
         let next = tokio::time::timeout(timeout, stream.next()).await.map_err(|_| CloseReason::TimedOut)?;
-        let frame = next.ok_or(CloseReason::ByQueen)??;
-        if let Message::Text(text) = &frame
-            && let Some(extension) = Extension::decode_at(text.as_bytes(), level)
-        {
-            if let Extension::ArgsPart(part) = &extension {
-                arguments.add(part)?;
-            } else if let Extension::UseArgs(announcement) = &extension {
-                arguments.expect(announcement.attempt)?;
-            } else {
-                events.send(Event::Extension { session, extension }).await.map_err(|_| CloseReason::ByEventLoop)?;
-            }
-            continue;
-        }
-        let mut messages = match frame {
-            Message::Binary(bytes) => Codec::Binary.decode(&bytes, frame_bytes)?,
-            Message::Text(text) => Codec::Json.decode(text.as_bytes(), frame_bytes)?,
+        let format = |codec| Format { codec, level, frame_bytes };
+        let messages = match next.ok_or(CloseReason::ByQueen)?? {
+            Message::Binary(bytes) => decoder.decode(format(Codec::Binary), &bytes)?,
+            Message::Text(text) => decoder.decode(format(Codec::Json), text.as_bytes())?,
             Message::Close(_) => return Err(CloseReason::ByQueen),
             Message::Ping(_) | Message::Pong(_) | Message::Frame(_) => continue,
         };
-        arguments.fill_in(&mut messages)?;
+        if messages.is_empty() {
+            continue;
+        }
         timeout = READ_TIMEOUT;
         watchdog.received(&messages);
         events.send(Event::Received { session, messages }).await.map_err(|_| CloseReason::ByEventLoop)?;
@@ -120,45 +105,22 @@ async fn receive(stream: &mut SplitStream<Socket>, pump: Pump<'_>) -> Result<Inf
 
 async fn send(
     sink: &mut SplitSink<Socket, Message>,
-    queue: &mut mpsc::Receiver<Queued>,
-    extensions: &mut mpsc::Receiver<Extension>,
-    Pump { level, watchdog, context, .. }: Pump<'_>,
+    queue: &mut mpsc::Receiver<ToQueen>,
+    droppable: &mut mpsc::Receiver<ToQueen>,
+    pump @ Pump { context, .. }: Pump<'_>,
 ) -> Result<Infallible, CloseReason> {
-    let (mut queued, mut messages) = (Vec::new(), Vec::new());
-    for announcement in context.announcements.iter().filter(|announcement| announcement.since() <= level) {
-        sink.send(Message::text(announcement.encode())).await?;
-    }
+    let mut messages = vec![Box::new(context.profile.clone()).into()];
     loop {
-        let encoded = tokio::select! {
-            biased;
-            count = queue.recv_many(&mut queued, MAX_MESSAGES) => match count {
-                0 => break,
-                _ => encode(&mut queued, &mut messages, level, context.frame_bytes),
-            },
-            Some(extension) = extensions.recv() => {
-                let extension = at_level(extension, level);
-                if extension.since() > level {
-                    continue;
-                }
-                Ok(vec![Frame::Text(extension.encode())])
-            }
-        };
-        let frames = encoded.inspect_err(|error| tracing::error!(%error, "cannot encode a message; this is a bug"))?;
-        watchdog.begin_write(&messages, frames.iter().map(|frame| frame.as_bytes().len()).sum());
+        write(sink, &messages, pump).await?;
         messages.clear();
-        for frame in frames {
-            let message = match frame {
-                Frame::Binary(bytes) => Message::Binary(bytes.into()),
-                Frame::Text(text) => Message::Text(text.into()),
-            };
-            sink.feed(message).await?;
+        tokio::select! {
+            biased;
+            count = queue.recv_many(&mut messages, MAX_MESSAGES) => if count == 0 { break },
+            Some(message) = droppable.recv() => messages.push(message),
         }
-        sink.flush().await?;
-        watchdog.end_write();
     }
-    let goodbye = context.goodbye.get().cloned().map(Extension::Goodbye).filter(|goodbye| goodbye.since() <= level);
-    if let Some(goodbye) = goodbye
-        && sink.send(Message::text(goodbye.encode())).await.is_ok()
+    if let Some(goodbye) = context.goodbye.get().cloned()
+        && write(sink, &[goodbye.into()], pump).await.is_ok_and(|bytes| bytes > 0)
     {
         // Wait for the queen to close the session. Closing it here with unread data would reset the connection, and
         // could lose the goodbye message.
@@ -167,40 +129,25 @@ async fn send(
     Err(CloseReason::ByEventLoop)
 }
 
-/// Encodes the `queued` messages as frames, in order, and moves the messages to `messages`.
-fn encode(
-    queued: &mut Vec<Queued>,
-    messages: &mut Vec<ForagerMessage>,
-    level: ProtocolLevel,
-    frame_bytes: usize,
-) -> Result<Vec<Frame>, EncodeError> {
-    let (mut frames, mut encoded) = (Vec::new(), messages.len());
-    // A leader may ignore what precedes a hello, so no usage overtakes one.
-    let is_hello = |queued: &Queued| matches!(queued.message, ForagerMessage::Hello(_));
-    let mut usages = queued.split(is_hello).map(|run| usage_frames(run, level)).collect::<Vec<_>>().into_iter();
-    frames.extend(usages.next().unwrap_or_default());
-    for next in queued.drain(..) {
-        let following = if is_hello(&next) { usages.next().unwrap_or_default() } else { Vec::new() };
-        if let Some(extension) = next.as_extension().filter(|extension| extension.since() <= level) {
-            frames.extend(Codec::Binary.encode_small(&messages[encoded..], frame_bytes)?);
-            frames.push(Frame::Text(extension.encode()));
-            encoded = messages.len() + 1;
-        }
-        messages.push(next.message);
-        if !following.is_empty() {
-            frames.extend(Codec::Binary.encode_small(&messages[encoded..], frame_bytes)?);
-            frames.extend(following);
-            encoded = messages.len();
-        }
+/// Returns the number of bytes, which is 0 if the session's level has none of the messages.
+async fn write(
+    sink: &mut SplitSink<Socket, Message>,
+    messages: &[ToQueen],
+    Pump { level, watchdog, context, .. }: Pump<'_>,
+) -> Result<usize, CloseReason> {
+    let format = Format { codec: Codec::Binary, level, frame_bytes: context.frame_bytes };
+    let frames: Result<Vec<_>, _> = format.to_queen(messages).collect();
+    let frames = frames.inspect_err(|error| tracing::error!(%error, "cannot encode a message; this is a bug"))?;
+    let bytes = frames.iter().map(|frame| frame.as_bytes().len()).sum();
+    watchdog.begin_write(messages, bytes);
+    for frame in frames {
+        let message = match frame {
+            Frame::Binary(bytes) => Message::Binary(bytes.into()),
+            Frame::Text(text) => Message::Text(text.into()),
+        };
+        sink.feed(message).await?;
     }
-    frames.extend(Codec::Binary.encode_small(&messages[encoded..], frame_bytes)?);
-    Ok(frames)
-}
-
-/// The `task.usage` frames that precede these messages.
-fn usage_frames(queued: &[Queued], level: ProtocolLevel) -> Vec<Frame> {
-    let usages: Vec<_> = queued.iter().filter_map(|queued| queued.usage.as_deref().copied()).collect();
-    let batches = usages.chunks(AttemptUsages::MAX_USAGES);
-    let batches = batches.map(|usages| Extension::Usage(AttemptUsages { usages: usages.to_vec() }));
-    batches.filter(|batch| batch.since() <= level).map(|batch| Frame::Text(batch.encode())).collect()
+    sink.flush().await?;
+    watchdog.end_write();
+    Ok(bytes)
 }

@@ -11,7 +11,8 @@ use std::task::{Context, Poll};
 use std::time::Duration;
 
 use antfarm_env::Stream;
-use antfarm_protocol::{ForagerMessage, QueenMessage, transfer_time};
+use antfarm_protocol::session::{ToForager, ToQueen};
+use antfarm_protocol::transfer_time;
 use tokio::io::{AsyncRead, ReadBuf};
 use tokio::time::{Instant, sleep_until};
 
@@ -53,14 +54,14 @@ impl Watchdog {
         Box::new(tokio::io::join(Watched { reader, watchdog: self.clone() }, writer))
     }
 
-    pub(super) fn begin_write(&self, messages: &[ForagerMessage], bytes: usize) {
+    pub(super) fn begin_write(&self, messages: &[ToQueen], bytes: usize) {
         let (traffic, now) = (&mut *self.traffic(), Instant::now());
         traffic.writing_since = Some(now);
         for message in messages {
-            if matches!(message, ForagerMessage::Hello(_)) && !traffic.ignores_hellos {
+            if matches!(message, ToQueen::Hello(_)) && !traffic.ignores_hellos {
                 traffic.hello_sent_at.get_or_insert(now);
             }
-            if let ForagerMessage::Heartbeat(heartbeat) = message
+            if let ToQueen::Heartbeat(heartbeat) = message
                 && traffic.pending.len() < MAX_PENDING
             {
                 traffic.pending.push_back((heartbeat.sequence, now, traffic.written));
@@ -79,17 +80,17 @@ impl Watchdog {
         self.traffic().writing_since = None;
     }
 
-    pub(super) fn received(&self, messages: &[QueenMessage]) {
+    pub(super) fn received(&self, messages: &[ToForager]) {
         let traffic = &mut *self.traffic();
         (traffic.hello_sent_at, traffic.ignores_hellos) = (None, true);
         for message in messages {
-            if let QueenMessage::HeartbeatAck(ack) = message {
+            if let ToForager::HeartbeatAck(ack) = message {
                 while let Some((.., written)) = traffic.pending.pop_front_if(|(sequence, ..)| *sequence <= ack.sequence)
                 {
                     traffic.acknowledged = written;
                 }
                 traffic.longest_lease_ms = traffic.longest_lease_ms.max(ack.lease_ms);
-            } else if let QueenMessage::Welcome(welcome) = message {
+            } else if let ToForager::Welcome(welcome) = message {
                 traffic.longest_lease_ms = traffic.longest_lease_ms.max(welcome.lease_ms);
             }
         }

@@ -51,9 +51,7 @@ impl Assign {
     /// The default idempotency key, `graph@submission-index/node[/index]`. It is the same for all attempts of an
     /// instance, and differs between instances and submissions. An [`AttemptKey`](crate::AttemptKey) replaces it.
     pub fn idempotency_key(&self) -> String {
-        let Work { graph_id, node_id, array, .. } = &*self.work;
-        let AttemptRef { graph, index, .. } = self.attempt;
-        if *array { format!("{graph_id}@{graph}/{node_id}/{index}") } else { format!("{graph_id}@{graph}/{node_id}") }
+        self.attempt.idempotency_key(&self.work.graph_id, &self.work.node_id, self.work.array)
     }
 
     /// Whether `next` is for the next instance of the same node, and is otherwise identical.

@@ -1,12 +1,13 @@
-//! Builds `task.assign` messages from the state.
+//! Builds assignments from the state.
 
 use std::sync::Arc;
 
-use antfarm_model::{Epoch, Incarnation, NodeNo, WallTime};
-use antfarm_protocol::{Assign, JsonText, Work};
+use antfarm_model::{Epoch, Incarnation, WallTime};
+use antfarm_protocol::JsonText;
+use antfarm_protocol::session::{Acceptance, Assignment, Command, Options, Task};
 use antfarm_scheduler::{AttemptId, GraphRecord, InstanceId, Rule, Settings, State};
 
-use super::convert;
+use super::{convert, task_files};
 
 /// Bytes of arguments that one dispatch may render before it releases the state lock and yields.
 const MAX_RENDERED_BYTES: usize = 1 << 20;
@@ -18,8 +19,8 @@ pub(super) struct AssignmentBuilder<'a> {
     state: &'a State,
     epoch: Epoch,
     now: WallTime,
-    /// The most recently rendered work, which all instances of a node reuse unless its arguments contain `$item`.
-    cached: Option<(InstanceId, Arc<Work>)>,
+    /// The most recently rendered task, which all instances of a node reuse unless its arguments contain `$item`.
+    cached: Option<(InstanceId, Arc<Task>)>,
     rendered_bytes: usize,
 }
 
@@ -40,7 +41,7 @@ impl<'a> AssignmentBuilder<'a> {
         incarnation: Incarnation,
         id: AttemptId,
         args: Option<JsonText>,
-    ) -> Result<Option<Assign>, Arc<str>> {
+    ) -> Result<Option<Assignment>, Arc<str>> {
         let Some((graph, instance)) = self.state.instance(id.instance) else { return Ok(None) };
         let Some(node) = graph.shape().node(id.instance.node) else { return Ok(None) };
         if node.deadline.is_some_and(|deadline| deadline <= self.now) {
@@ -50,25 +51,26 @@ impl<'a> AssignmentBuilder<'a> {
             index: if graph.has_item_arguments(id.instance.node) { id.instance.index } else { 0 },
             ..id.instance
         };
-        let work = match (args, &self.cached) {
-            (Some(args), _) => work(self.state, graph, id.instance.node, args),
-            (None, Some((cached, work))) if *cached == key => Some(Arc::clone(work)),
+        let task = match (args, &self.cached) {
+            (Some(args), _) => task(self.state, graph, id.instance, args),
+            (None, Some((cached, task))) if *cached == key => Some(Arc::clone(task)),
             (None, _) => {
                 let args = render_arguments(graph, id.instance, argument_limit(self.state))?;
                 self.rendered_bytes += args.as_str().len() + node.references().len() * REFERENCE_BYTES;
-                self.cached = work(self.state, graph, id.instance.node, args).map(|work| (key, work));
-                self.cached.as_ref().map(|(_, work)| Arc::clone(work))
+                self.cached = task(self.state, graph, id.instance, args).map(|task| (key, task));
+                self.cached.as_ref().map(|(_, task)| Arc::clone(task))
             }
         };
-        let Some(work) = work else { return Ok(None) };
+        let Some(task) = task else { return Ok(None) };
         tracing::debug!(epoch = self.epoch.0, fence = id.fence.0, "sending assignment");
-        Ok(Some(Assign {
+        Ok(Some(Assignment {
             epoch: self.epoch,
             incarnation,
             attempt: convert::attempt_ref(id),
             attempt_number: instance.attempts,
             deadline_ms: node.deadline.map(|deadline| deadline.0.saturating_sub(self.now.0)),
-            work,
+            item_key: None,
+            task,
         }))
     }
 }
@@ -84,16 +86,30 @@ pub(super) fn render_arguments(graph: &GraphRecord, id: InstanceId, limit: usize
     JsonText::new(args).map_err(|error| Arc::from(error.to_string()))
 }
 
-fn work(state: &State, graph: &GraphRecord, no: NodeNo, args: JsonText) -> Option<Arc<Work>> {
-    let (shape, tool) = (graph.shape(), graph.shape().tool(no));
-    Some(Arc::new(Work {
+fn task(state: &State, graph: &GraphRecord, id: InstanceId, args: JsonText) -> Option<Arc<Task>> {
+    let (shape, node) = (graph.shape(), id.node);
+    let (node_id, tool) = (shape.node(node)?.name(), shape.tool(node));
+    let name = state.tool_name(tool.tool)?;
+    let accept = match (state.node_has_rate(id.graph, node), state.needs_slot(id.graph, node)) {
+        (true, _) => Acceptance::OnceStarted,
+        (false, true) => Acceptance::WithSlot,
+        (false, false) => Acceptance::Early,
+    };
+    Some(Arc::new(Task {
         graph_id: shape.graph().id.clone(),
-        node_id: shape.node(no)?.name(),
-        array: graph.array_len(no).is_some(),
-        tool: state.tool_name(tool.tool)?.clone(),
+        node_id,
+        array: graph.array_len(node).is_some(),
+        tool: name.clone(),
         effects: tool.effects,
         class: tool.class,
-        args,
-        timeout_ms: shape.timeout(no).0,
+        command: Command::new(name, args),
+        timeout_ms: shape.timeout(node).0,
+        options: Options {
+            grace_ms: state.disconnect_grace(id).unwrap_or_default().0,
+            accept,
+            files: task_files::of_node(state, shape, node),
+            resources: shape.request(node),
+            ..Options::default()
+        },
     }))
 }

@@ -3,12 +3,12 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
 
-use antfarm_model::{Labels, ProtocolLevel};
+use antfarm_model::ProtocolLevel;
+use antfarm_protocol::session::{Profile, ToForager};
 use antfarm_protocol::{
-    AttemptRef, Extension, HistoryChunk, HistoryRead, LogRead, LogRequest, LongestLease, MAX_ATTEMPTS, Prefetch,
-    QueenMessage,
+    AttemptRef, HistoryChunk, HistoryRead, LogRead, LogRequest, LongestLease, MAX_ATTEMPTS, Prefetch,
 };
-use antfarm_scheduler::{Capability, ForagerCapacity};
+use antfarm_scheduler::Capability;
 use tokio::sync::oneshot;
 
 use super::large_arguments::SessionArguments;
@@ -32,10 +32,8 @@ impl Connections {
             id,
             sender,
             level,
-            labels: Labels::new(),
-            capacity: None,
+            profile: Profile::default(),
             prefetch: None,
-            extensions: Vec::new(),
             unsent: Vec::new(),
             arguments: SessionArguments::default(),
             window: SendWindow::new(),
@@ -76,8 +74,7 @@ impl Connections {
     /// Drops all queued messages except log requests, which do not depend on leadership and have a client waiting.
     pub(super) fn discard_unsent(&mut self) {
         for connection in self.all.values_mut() {
-            connection.extensions.retain(|extension| matches!(extension, Extension::LogRead(_)));
-            connection.unsent.retain(|message| matches!(message, QueenMessage::LogRequest(_)));
+            connection.unsent.retain(|message| matches!(message, ToForager::ReadLog(_) | ToForager::ReadLogTail(_)));
         }
     }
 }
@@ -86,12 +83,10 @@ pub(super) struct Connection {
     id: SessionId,
     sender: SessionSender,
     level: ProtocolLevel,
-    pub(super) labels: Labels,
-    pub(super) capacity: Option<Arc<ForagerCapacity>>,
+    pub(super) profile: Profile,
     /// The forager's latest prefetch offer, kept until the leader proposes it.
     pub(super) prefetch: Option<Prefetch>,
-    extensions: Vec<Extension>,
-    unsent: Vec<QueenMessage>,
+    unsent: Vec<ToForager>,
     pub(super) arguments: SessionArguments,
     pub(super) window: SendWindow,
     transfer: Option<Arc<Transfer>>,
@@ -115,17 +110,10 @@ impl Connection {
         self.level
     }
 
-    /// Queues an extension message ahead of all unsent messages, if the session's protocol level supports it.
-    pub(super) fn queue_extension(&mut self, extension: Extension) {
-        if extension.since() <= self.level {
-            self.extensions.push(extension);
-        }
-    }
-
     /// Queues a message. Consecutive confirmations are merged.
-    pub(super) fn queue(&mut self, message: impl Into<QueenMessage>) {
+    pub(super) fn queue(&mut self, message: impl Into<ToForager>) {
         let message = message.into();
-        if let (QueenMessage::Confirmed(more), Some(QueenMessage::Confirmed(last))) = (&message, self.unsent.last_mut())
+        if let (ToForager::Confirmed(more), Some(ToForager::Confirmed(last))) = (&message, self.unsent.last_mut())
             && last.epoch == more.epoch
             && last.attempts.len() + more.attempts.len() <= MAX_ATTEMPTS
         {
@@ -151,9 +139,9 @@ impl Connection {
         self.next_request += 1;
         self.log_requests.insert(request, reply_to);
         if self.supports(Capability::LogOffsets) {
-            self.queue_extension(Extension::LogRead(LogRead { request, attempt, offset }));
+            self.queue(LogRead { request, attempt, offset });
         } else {
-            self.unsent.push(LogRequest { request, attempt }.into());
+            self.queue(LogRequest { request, attempt });
         }
     }
 
@@ -168,7 +156,7 @@ impl Connection {
         self.history_requests.retain(|_, reply_to| !reply_to.is_closed());
         if self.history_requests.len() < MAX_LOG_REQUESTS {
             self.history_requests.insert(self.next_request, reply_to);
-            self.queue_extension(Extension::HistoryRead(HistoryRead { request: self.next_request, ..read }));
+            self.queue(HistoryRead { request: self.next_request, ..read });
             self.next_request += 1;
         }
     }
@@ -181,7 +169,6 @@ impl Connection {
 
     fn send(&mut self) -> bool {
         self.sender.send(Batch {
-            extensions: std::mem::take(&mut self.extensions),
             messages: std::mem::take(&mut self.unsent),
             transfer: self.transfer.take(),
             room: self.window.take(),

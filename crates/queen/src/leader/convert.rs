@@ -2,6 +2,7 @@
 
 use antfarm_protocol as protocol;
 use antfarm_protocol::AttemptRef;
+use antfarm_protocol::session::Failure;
 use antfarm_scheduler::{AttemptId, AttemptOutcome, CancelReason, FailureKind, InstanceId, Refusal, RejectReason};
 
 pub(super) fn attempt_id(attempt: AttemptRef) -> AttemptId {
@@ -18,14 +19,12 @@ pub(super) fn refused(refusal: &Refusal) -> protocol::Refused {
     protocol::Refused { reason: refusal.to_string().into(), retry: !matches!(refusal, Refusal::ForagerRevoked(_)) }
 }
 
-pub(super) fn outcome(outcome: protocol::Outcome) -> AttemptOutcome {
-    match outcome {
-        protocol::Outcome::Succeeded { result } => AttemptOutcome::Succeeded { result: result.into_text() },
-        protocol::Outcome::Failed { kind, message } => {
-            let failed = AttemptOutcome::Failed { kind: failure(kind), message };
-            failed.upgraded().unwrap_or(failed)
-        }
-        protocol::Outcome::Interrupted => AttemptOutcome::Interrupted,
+pub(super) fn failed(Failure { kind, message, permanent }: Failure) -> AttemptOutcome {
+    let kind = failure(kind);
+    if permanent {
+        AttemptOutcome::FailedPermanently { kind, message }
+    } else {
+        AttemptOutcome::Failed { kind, message }
     }
 }
 

@@ -1,10 +1,12 @@
 //! Commits each forager's protocol level, labels, capacity and prefetch offer to the state, for task placement.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use antfarm_model::{FeatureLevel, ForagerNo, ProtocolLevel};
 use antfarm_protocol::Prefetch;
-use antfarm_scheduler::{Command, LeaseCommand, ResourceCommand, Rule, State};
+use antfarm_protocol::session::Profile;
+use antfarm_scheduler::{Command, ForagerCapacity, LeaseCommand, ResourceCommand, Rule, State};
 
 use super::connections::Connections;
 use super::context::Context;
@@ -48,14 +50,16 @@ impl DetailRecorder {
             if let Some(Prefetch { depth, tools }) = connection.prefetch.take() {
                 commands.push(Command::Lease(LeaseCommand::SetPrefetch { forager, incarnation, depth, tools }));
             }
-            let (level, labels) = (connection.level(), &connection.labels);
+            let (level, Profile { labels, resources }) = (connection.level(), &connection.profile);
+            let capacity =
+                resources.clone().map(|it| ForagerCapacity { resources: it.capacity, enforcement: it.enforcement });
             context.read(|state| {
                 let implied = (!state.follows(Rule::ExplicitProtocolLevels)).then_some(ProtocolLevel::V1);
                 if state.protocol_level(forager).or(implied) != Some(level) {
                     commands.push(Command::Lease(LeaseCommand::set_protocol_level(forager, incarnation, level)));
                 }
-                if state.follows(Rule::Resources) && state.forager_capacity(forager) != connection.capacity.as_deref() {
-                    let capacity = connection.capacity.clone();
+                if state.follows(Rule::Resources) && state.forager_capacity(forager) != capacity.as_ref() {
+                    let capacity = capacity.map(Arc::new);
                     commands.push(ResourceCommand::SetCapacity { forager, incarnation, capacity }.into());
                 }
                 if state.forager_labels(forager).map_or(!labels.is_empty(), |stored| stored != labels) {

@@ -6,9 +6,8 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use antfarm_model::{Elapsed, Epoch, ForagerNo, LogIndex, Order};
-use antfarm_protocol::{
-    AttemptKey, AttemptKeys, AttemptRef, Cancel, CancelReason, Extension, Grace, Hello, NeedsSlot, TaskResources,
-};
+use antfarm_protocol::session::Assignment;
+use antfarm_protocol::{AttemptRef, Cancel, CancelReason, Hello};
 use antfarm_scheduler::{
     AttemptId, AttemptOutcome, Capability, Command, FailureKind, Forager, InFlight, ItemKeys, State,
 };
@@ -16,11 +15,11 @@ use antfarm_scheduler::{
 use super::assignment::AssignmentBuilder;
 use super::connections::{Connection, Connections};
 use super::context::Context;
+use super::convert;
 use super::large_arguments::{Delivery, LargeArguments};
 use super::proposals::{Item, Origin, Proposals};
 use super::renderer::Renderer;
 use super::sessions::ActiveSessions;
-use super::{convert, task_files};
 
 /// Pause after a dispatch that used up its rendering budget, so that entries can be applied and messages handled.
 const RESUME_AFTER: Duration = Duration::from_millis(1);
@@ -285,25 +284,16 @@ impl DispatchPass<'_> {
         if connection.window.is_behind && self.state.settings().is_some_and(|settings| settings.order == Order::Fair) {
             alternate_graphs(&mut unsent);
         }
-        let (mut keys, mut with_rate, mut without_rate) = (Vec::new(), Vec::new(), Vec::new());
-        for (id, needs_slot) in unsent {
+        for (id, _) in unsent {
             connection.window.is_behind = self.builder.is_budget_exhausted() || connection.window.is_full();
             if connection.window.is_behind {
                 waits = true;
                 break;
             }
-            let Some(delivery) = self.prepare(forager, id, connection, &mut keys) else { continue };
+            let Some(delivery) = self.prepare(forager, id, connection) else { continue };
             match delivery {
                 Delivery::Ready(assign) => {
-                    if let Some(grace) = self.state.disconnect_grace(id.instance) {
-                        connection
-                            .queue_extension(Extension::Grace(Grace { attempt: assign.attempt, grace_ms: grace.0 }));
-                    }
-                    if needs_slot {
-                        let has_rate = self.state.node_has_rate(id.instance.graph, id.instance.node);
-                        if has_rate { &mut with_rate } else { &mut without_rate }.push(assign.attempt);
-                    }
-                    connection.window.add(&assign.work);
+                    connection.window.add(&assign.task);
                     connection.queue(assign);
                     self.assigned.push(id);
                     attempts.insert(id, TrackedAttempt::sent(self.now));
@@ -316,50 +306,20 @@ impl DispatchPass<'_> {
                 }
             }
         }
-        for keys in keys.chunks(AttemptKeys::MAX_KEYS) {
-            connection.queue_extension(Extension::Keys(AttemptKeys { keys: keys.to_vec() }));
-        }
-        for (marked, has_rate) in [(with_rate, true), (without_rate, false)] {
-            for attempts in marked.chunks(NeedsSlot::MAX_ATTEMPTS) {
-                connection.queue_extension(Extension::NeedsSlot(NeedsSlot { attempts: attempts.to_vec(), has_rate }));
-            }
-        }
         waits
     }
 
-    /// Builds an assignment, or returns `None` if there is nothing to send. A ready assignment's `for_each` idempotency
-    /// key is added to `keys`, and its files are queued.
-    fn prepare(
-        &mut self,
-        forager: &Forager,
-        id: AttemptId,
-        connection: &mut Connection,
-        keys: &mut Vec<AttemptKey>,
-    ) -> Option<Delivery> {
+    /// Builds an assignment, or returns `None` if there is nothing to send.
+    fn prepare(&mut self, forager: &Forager, id: AttemptId, connection: &mut Connection) -> Option<Delivery> {
         let is_large = self.state.has_large_arguments(id.instance);
         if is_large && self.large.must_wait(&connection.arguments, id) {
             return Some(Delivery::Waiting);
         }
         let (graph, node) = (self.state.graph(id.instance.graph)?, id.instance.node);
-        let takes_keys = connection.supports(Capability::ItemKeys);
-        if !takes_keys && graph.needs_item_keys(node) {
-            // The scheduler never assigns this node to an old forager, so the forager was downgraded after the
-            // assignment.
-            return Some(Delivery::Undeliverable("the keys of for_each items need a forager newer than 0.1.1".into()));
-        }
-        let request = graph.shape().request(node);
-        if request.is_some() && !connection.supports(Capability::Resources) {
-            return Some(Delivery::Undeliverable("resources need a forager newer than 0.1.1".into()));
-        }
-
-        let files = match task_files::for_assignment(self.state, graph.shape(), id, connection) {
-            Ok(files) => files,
-            Err(message) => return Some(Delivery::Undeliverable(message)),
-        };
-        let mut key = None;
-        if takes_keys && graph.has_item_keys(node) {
-            key = self.item_keys.key(graph, node, id.instance.index);
-            if key.is_none() {
+        let mut item_key = None;
+        if graph.has_item_keys(node) {
+            item_key = self.item_keys.key(graph, node, id.instance.index).map(Into::into);
+            if item_key.is_none() {
                 return Some(Delivery::Waiting);
             }
         }
@@ -370,20 +330,15 @@ impl DispatchPass<'_> {
                 return Some(Delivery::Waiting);
             }
         }
-        let delivery = match args.transpose().and_then(|args| self.builder.build(forager.incarnation, id, args)) {
-            Ok(assign) => self.large.prepare(connection, id, assign?, self.now),
-            Err(message) => Delivery::Undeliverable(message),
+        let assign = match args.transpose().and_then(|args| self.builder.build(forager.incarnation, id, args)) {
+            Ok(assign) => Assignment { item_key, ..assign? },
+            Err(message) => return Some(Delivery::Undeliverable(message)),
         };
-        if let (Delivery::Ready(assign), Some(key)) = (&delivery, key) {
-            keys.push(AttemptKey { attempt: assign.attempt, key });
-        }
-        if let (Delivery::Ready(assign), Some(resources)) = (&delivery, request) {
-            connection.queue_extension(Extension::Resources(TaskResources { attempt: assign.attempt, resources }));
-        }
-        if let (Delivery::Ready(_), Some(files)) = (&delivery, files) {
-            connection.queue_extension(Extension::Files(Box::new(files)));
-        }
-        Some(delivery)
+        Some(match assign.unsupported_at(connection.level()) {
+            // The scheduler never assigns this node to an old forager, so it was downgraded after the assignment.
+            Some(why) => Delivery::Undeliverable(why.into()),
+            None => self.large.prepare(connection, id, assign, self.now),
+        })
     }
 
     /// Cancels the forager's attempts whose results the state would not accept, except irrevocable attempts from before

@@ -5,19 +5,17 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use antfarm_model::{ForagerNo, StoreMarker};
-use antfarm_protocol::{ClusterStore, Extension, ForagerStore, StoreStatus, Transfer, Transfers};
+use antfarm_protocol::{ClusterStore, ForagerStore, StoreStatus, Transfer};
 use antfarm_scheduler::{AttemptId, Command, FilesCommand, State};
 
 use super::archiver::Archiver;
 use super::backups::Backups;
-use super::connections::{Connection, Connections};
+use super::connections::Connections;
 use super::context::Context;
-use super::dispatch::Dispatcher;
+use super::convert;
 use super::proposals::{Item, Origin, Proposals};
 use super::sessions::{ActiveSessions, Session};
 use super::store_upkeep::StoreUpkeep;
-use super::{convert, task_files};
-use crate::sessions::FilesMessage;
 use crate::store::{ForagerReport, SharedReports};
 
 /// The maximum length of a forager's error text that is kept, in characters.
@@ -85,41 +83,21 @@ impl Files {
         let Some(marker) = self.marker else { return };
         for session in std::mem::take(&mut self.unannounced).into_iter().filter_map(|forager| sessions.of(forager)) {
             if let Some(connection) = connections.get_mut(session.id) {
-                connection.queue_extension(Extension::ClusterStore(ClusterStore { epoch: self.context.epoch, marker }));
+                connection.queue(ClusterStore { epoch: self.context.epoch, marker });
             }
         }
     }
 
-    pub(super) fn on_message(
-        &mut self,
-        forager: ForagerNo,
-        connection: &mut Connection,
-        message: FilesMessage,
-        dispatcher: &mut Dispatcher,
-        proposals: &mut Proposals,
-    ) {
-        match message {
-            FilesMessage::Store(store) if Some(store.marker) == self.marker => {
-                let store = ForagerStore { detail: printable(&store.detail), ..store };
-                self.update(forager, |report| report.store = Some(store));
-                self.unchecked.insert(forager);
-            }
-            FilesMessage::Store(_) => {}
-            FilesMessage::InputsRead(read) => {
-                if let Some(page) = self.context.read(|state| task_files::inputs(state, forager, read)) {
-                    connection.queue_extension(Extension::InputsPage(page));
-                }
-            }
-            FilesMessage::Transfers(Transfers { transfers }) => {
-                let listed = |transfer: &Transfer| (convert::attempt_id(transfer.attempt), transfer.upload);
-                dispatcher.transferring(forager, transfers.iter().map(listed));
-                self.on_transfers(forager, transfers, proposals);
-            }
+    pub(super) fn on_store(&mut self, forager: ForagerNo, store: &ForagerStore) {
+        if Some(store.marker) == self.marker {
+            let store = ForagerStore { detail: printable(&store.detail), ..*store };
+            self.update(forager, |report| report.store = Some(store));
+            self.unchecked.insert(forager);
         }
     }
 
     /// Publishes the progress of open attempts, and proposes `Uploading` for each upload that is new in this session.
-    fn on_transfers(&self, forager: ForagerNo, transfers: Vec<Transfer>, proposals: &mut Proposals) {
+    pub(super) fn on_transfers(&self, forager: ForagerNo, transfers: Vec<Transfer>, proposals: &mut Proposals) {
         let (mut open, mut uploads) = (BTreeMap::<AttemptId, Transfer>::new(), BTreeSet::new());
         self.context.read(|state| {
             for transfer in transfers {

@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use antfarm_model::{Elapsed, ForagerNo, Incarnation};
+use antfarm_protocol::session::{AttemptEnd, Ending};
 use antfarm_protocol::{
-    Accept, AttemptRef, AttemptUsages, Cancel, CancelReason, Cancelled, ClusterLimits, Confirmed, Extension,
-    ForagerMessage, Goodbye, Heartbeat, HeartbeatAck, Hello, MAX_ATTEMPTS, Outcome, Recall, Reject, Returned,
-    TaskResult, Welcome,
+    AttemptRef, Cancel, CancelReason, ClusterLimits, Confirmed, ForagerStore, Goodbye, Heartbeat, HeartbeatAck, Hello,
+    InputsRead, MAX_ATTEMPTS, Recall, Transfer, Welcome,
 };
 use antfarm_scheduler::{
     AccessEvent, AttemptOutcome, Command, Event, Forager, InFlight, LeaseCommand, Liveness, Refusal, RejectReason,
@@ -26,10 +26,10 @@ use super::outages::Outages;
 use super::outbox::Outbox;
 use super::proposals::{Item, Origin, Proposals};
 use super::registration::{Admission, Registrations, admit};
-use super::results::{Confirm, Report, ResultTracker, reported_outcome};
+use super::results::{self, Confirm, Report, ResultTracker};
 use super::sessions::{ActiveSessions, Session};
-use super::{convert, welcome};
-use crate::sessions::{FilesMessage, SessionId};
+use super::{convert, task_files, welcome};
+use crate::sessions::SessionId;
 
 /// The leader's in-memory state about its foragers, which is not replicated.
 pub(super) struct Foragers {
@@ -85,7 +85,7 @@ impl Foragers {
     pub(super) fn on_hello(&mut self, connection: &mut Connection, hello: Hello, proposals: &mut Proposals) -> bool {
         let most = u32::try_from(Command::MAX_RESULT_BYTES).unwrap_or(u32::MAX);
         let result_bytes = self.context.settings.limits.result_bytes.min(most);
-        connection.queue_extension(Extension::Limits(ClusterLimits { epoch: self.context.epoch, result_bytes }));
+        connection.queue(ClusterLimits { epoch: self.context.epoch, result_bytes });
         match admit(&self.context, &self.sessions, connection.id(), &hello) {
             Admission::Resume(session) => {
                 self.activate_session(session, &hello);
@@ -226,28 +226,30 @@ impl Foragers {
         }
     }
 
-    /// Keeps reported usage until the ends that follow it arrive, so that they share a log entry.
-    pub(super) fn on_usage(&mut self, id: SessionId, sent: AttemptUsages, proposals: &mut Proposals) {
-        let forager = self.context.read(|state| {
-            let registering = self.registrations.pending(id).and_then(|pending| state.forager_named(pending.name()));
-            let forager = registering.map(|it| it.no).or(self.sessions.by_id(id).map(|session| session.forager));
-            forager.filter(|_| state.follows(Rule::Resources))
-        });
-        if let Some(forager) = forager {
-            self.results.record_usage(forager, sent, proposals);
-        }
-    }
-
     pub(super) fn record_details(&mut self, connections: &mut Connections, proposals: &mut Proposals) {
         self.details.record(&self.context, &self.sessions, connections, proposals);
         self.files.record_stores(&self.sessions, proposals);
     }
 
-    /// Drops a message from an unregistered session. The forager repeats it after its registration.
-    pub(super) fn on_files(&mut self, connection: &mut Connection, message: FilesMessage, proposals: &mut Proposals) {
-        if let Some(Session { forager, .. }) = self.sessions.by_id(connection.id()) {
-            self.files.on_message(forager, connection, message, &mut self.dispatcher, proposals);
+    /// This and the other messages about files are dropped until the forager is registered. It then repeats them.
+    pub(super) fn on_store(&mut self, id: SessionId, store: &ForagerStore) {
+        if let Some(Session { forager, .. }) = self.sessions.by_id(id) {
+            self.files.on_store(forager, store);
         }
+    }
+
+    pub(super) fn on_inputs_read(&self, connection: &mut Connection, read: InputsRead) {
+        if let Some(Session { forager, .. }) = self.sessions.by_id(connection.id())
+            && let Some(page) = self.context.read(|state| task_files::inputs(state, forager, read))
+        {
+            connection.queue(page);
+        }
+    }
+
+    pub(super) fn on_transfers(&mut self, id: SessionId, transfers: Vec<Transfer>, proposals: &mut Proposals) {
+        let Some(Session { forager, .. }) = self.sessions.by_id(id) else { return };
+        self.dispatcher.transferring(forager, transfers.iter().map(|it| (convert::attempt_id(it.attempt), it.upload)));
+        self.files.on_transfers(forager, transfers, proposals);
     }
 
     pub(super) fn follow_marker(&mut self) {
@@ -284,43 +286,45 @@ impl Foragers {
             return pending.buffer(report);
         }
         let Some(session @ Session { forager, .. }) = self.sessions.by_id(id) else {
-            return self.context.shared.metrics.stale_message(report.message.type_name());
+            return self.context.shared.metrics.stale_message(report.type_name());
         };
         self.liveness.seen(forager, self.now());
-        match report.message {
-            ForagerMessage::Accept(Accept { attempts }) => {
+        match report {
+            Report::Started(attempts) => {
                 for attempt in attempts.into_iter().map(convert::attempt_id) {
                     self.dispatcher.acknowledged(forager, attempt);
                     self.results.record_start(&self.context.clock, forager, attempt);
                 }
             }
-            ForagerMessage::Reject(Reject { attempt, reason }) => {
-                let command = self.on_reject(forager, attempt, convert::reject_reason(reason));
-                self.on_result(session, attempt, command, proposals);
+            Report::Ended(end) => self.on_end(session, end, proposals),
+        }
+    }
+
+    fn on_end(&mut self, session @ Session { forager, .. }: Session, end: AttemptEnd, proposals: &mut Proposals) {
+        let (attempt, id) = (end.attempt, convert::attempt_id(end.attempt));
+        if let Some(usage) = end.usage().filter(|_| self.context.read(|state| state.follows(Rule::Resources))) {
+            self.results.record_usage(forager, id, usage);
+        }
+        let ended = |outcome| Command::End { forager, attempts: id.into(), outcome };
+        let command = match end.ending {
+            Ending::Succeeded { result, masked, outputs } => {
+                ended(results::succeeded(&self.context, result, masked, outputs))
             }
-            ForagerMessage::Result(TaskResult { attempt, outcome: Outcome::Interrupted })
-                if self.outages.explains_interruption(&self.context, forager, convert::attempt_id(attempt)) =>
-            {
-                let command = LeaseCommand::Interrupt { forager, attempt: convert::attempt_id(attempt) };
-                self.on_result(session, attempt, Command::Lease(command), proposals);
+            Ending::Failed(failure) => ended(results::failed(&self.context, convert::failed(failure))),
+            Ending::Interrupted if self.outages.explains_interruption(&self.context, forager, id) => {
+                Command::Lease(LeaseCommand::Interrupt { forager, attempt: id })
             }
-            ForagerMessage::Result(TaskResult { attempt, outcome }) => {
-                let attempts = convert::attempt_id(attempt).into();
-                let outcome = reported_outcome(&self.context, convert::outcome(outcome), report.masked, report.outputs);
-                self.on_result(session, attempt, Command::End { forager, attempts, outcome }, proposals);
-            }
-            ForagerMessage::Cancelled(Cancelled { attempt, started }) => {
-                let attempts = convert::attempt_id(attempt).into();
-                let outcome = AttemptOutcome::Cancelled { started };
-                self.on_result(session, attempt, Command::End { forager, attempts, outcome }, proposals);
-            }
-            ForagerMessage::Returned(Returned { attempts }) => {
-                for attempt in attempts {
-                    let attempts = convert::attempt_id(attempt).into();
-                    self.on_result(session, attempt, Command::Return { forager, attempts }, proposals);
-                }
-            }
-            ForagerMessage::Hello(_) | ForagerMessage::Heartbeat(_) | ForagerMessage::Log(_) => {}
+            Ending::Interrupted => ended(AttemptOutcome::Interrupted),
+            Ending::Cancelled { started } => ended(AttemptOutcome::Cancelled { started }),
+            Ending::Rejected(reason) => self.on_reject(forager, attempt, convert::reject_reason(reason)),
+            Ending::Returned => Command::Return { forager, attempts: id.into() },
+        };
+        if matches!(command, Command::End { .. }) {
+            self.liveness.resume(forager);
+        }
+        self.dispatcher.ended(forager, id);
+        if self.results.record_result(&self.context, session, attempt, command, proposals) == Confirm::Now {
+            self.confirm(session.id, &[attempt]);
         }
     }
 
@@ -348,17 +352,6 @@ impl Foragers {
             }
         }
         Command::Reject { forager, attempts, reason }
-    }
-
-    fn on_result(&mut self, session: Session, attempt: AttemptRef, command: Command, proposals: &mut Proposals) {
-        self.results.queue_usage(session.forager, proposals);
-        if matches!(command, Command::End { .. }) {
-            self.liveness.resume(session.forager);
-        }
-        self.dispatcher.ended(session.forager, convert::attempt_id(attempt));
-        if self.results.record_result(&self.context, session, attempt, command, proposals) == Confirm::Now {
-            self.confirm(session.id, &[attempt]);
-        }
     }
 
     /// Confirms committed results, whether the state machine accepted or refused them.
@@ -409,7 +402,8 @@ impl Foragers {
         self.dispatcher.renderer.finished().await;
     }
 
-    pub(super) fn queue_due_starts(&mut self, proposals: &mut Proposals) {
+    pub(super) fn queue_due_reports(&mut self, proposals: &mut Proposals) {
+        self.results.queue_usages(proposals);
         self.results.queue_due_starts(&self.context.clock, proposals);
     }
 

@@ -7,7 +7,8 @@
 use std::sync::{Arc, Weak};
 
 use antfarm_model::{Elapsed, Span};
-use antfarm_protocol::{Assign, Extension, JsonText, UseArgs, Work};
+use antfarm_protocol::JsonText;
+use antfarm_protocol::session::{Assignment, Command};
 use antfarm_scheduler::{AttemptId, Capability, GraphRecord};
 
 use super::connections::{Connection, Connections};
@@ -40,7 +41,7 @@ pub(super) struct SessionArguments {
 
 pub(super) enum Delivery {
     /// The assignment can be sent now.
-    Ready(Assign),
+    Ready(Assignment),
     /// The assignment must wait for a later dispatch.
     Waiting,
     /// The assignment cannot be sent, so the attempt fails with this message.
@@ -64,10 +65,10 @@ impl LargeArguments {
         &mut self,
         connection: &mut Connection,
         id: AttemptId,
-        assign: Assign,
+        mut assign: Assignment,
         now: Elapsed,
     ) -> Delivery {
-        let bytes = assign.work.args.as_str().len();
+        let bytes = assign.task.command.args().as_str().len();
         let is_old = !connection.supports(Capability::LargeArguments);
         if bytes <= if is_old { LEVEL_1_BYTES } else { GraphRecord::MAX_ARGS_BYTES } {
             return Delivery::Ready(assign);
@@ -80,13 +81,13 @@ impl LargeArguments {
         if self.must_wait(&connection.arguments, id) {
             return Delivery::Waiting;
         }
-        let args = self.intern(&assign.work.args, now);
+        let args = self.intern(assign.task.command.args(), now);
         let shared = Arc::downgrade(&args);
         if connection.arguments.args.as_ref().is_some_and(|current| current.ptr_eq(&shared)) {
             connection.arguments.reserved = None;
-            connection.queue_extension(Extension::UseArgs(UseArgs { attempt: assign.attempt }));
-            let work = Arc::new(Work { args: JsonText::null(), ..Work::clone(&assign.work) });
-            return Delivery::Ready(Assign { work, ..assign });
+            let task = Arc::make_mut(&mut assign.task);
+            (task.command, task.options.transferred_args) = (Command::Tool(JsonText::null()), true);
+            return Delivery::Ready(assign);
         }
         let transfer = connection.start_transfer(Transfer { args: Some(Arc::clone(&args)) });
         connection.arguments = SessionArguments { args: Some(shared), transfer, reserved: Some((id, args)) };

@@ -3,9 +3,7 @@
 use std::time::Duration;
 
 use antfarm_model::{Epoch, ForagerNo, Incarnation};
-use antfarm_protocol::{
-    AttemptUsages, FilesResult, ForagerMessage, Goodbye, Heartbeat, Hello, MaskedResult, Refused, TaskResult,
-};
+use antfarm_protocol::{ForagerStore, Goodbye, Heartbeat, Hello, InputsRead, Refused, Transfers};
 use antfarm_replication::{NotLeading, ProposeError};
 use antfarm_scheduler::{AccessCommand, Command, Entry, Outcome, Refusal, Settings};
 
@@ -21,7 +19,7 @@ use super::results::Report;
 use super::schedules::Schedules;
 use super::worker::Worker;
 use crate::proposal_queue::{ProposeFailure, Request};
-use crate::sessions::{FilesMessage, SessionId};
+use crate::sessions::SessionId;
 
 /// With this many items waiting to be proposed, the leader stops taking client requests.
 const MAX_QUEUED: usize = 8_192;
@@ -136,13 +134,9 @@ impl Leadership {
         self.foragers.on_session_closed(id);
     }
 
-    /// Handles a change of a forager's prefetch offer or capacity.
+    /// Handles a change of a forager's prefetch offer or profile.
     pub(super) fn on_details(&mut self, id: SessionId) {
         self.foragers.on_details(id);
-    }
-
-    pub(super) fn on_usage(&mut self, id: SessionId, sent: AttemptUsages) {
-        self.foragers.on_usage(id, sent, &mut self.proposals);
     }
 
     pub(super) fn on_goodbye(&mut self, id: SessionId, goodbye: Goodbye) {
@@ -158,56 +152,38 @@ impl Leadership {
         self.foragers.running_at(forager)
     }
 
-    pub(super) fn on_message(&mut self, connection: &mut Connection, message: ForagerMessage) {
-        match message {
-            ForagerMessage::Hello(Hello { epoch_seen, .. })
-            | ForagerMessage::Heartbeat(Heartbeat { epoch_seen, .. })
-                if epoch_seen > self.epoch() =>
-            {
-                self.on_higher_epoch(connection);
-            }
-            ForagerMessage::Hello(hello) => {
-                self.on_longest_lease(connection);
-                if self.foragers.on_hello(connection, hello, &mut self.proposals) {
-                    self.planner.request_decision();
-                }
-            }
-            ForagerMessage::Heartbeat(heartbeat) => {
-                if self.foragers.on_heartbeat(connection, &heartbeat, self.planner.in_flight()) {
-                    self.planner.request_sweep();
-                }
-            }
-            report @ (ForagerMessage::Accept(_)
-            | ForagerMessage::Reject(_)
-            | ForagerMessage::Result(_)
-            | ForagerMessage::Cancelled(_)
-            | ForagerMessage::Returned(_)
-            | ForagerMessage::Log(_)) => {
-                self.foragers.on_report(
-                    connection.id(),
-                    Report { message: report, masked: false, outputs: None },
-                    &mut self.proposals,
-                );
-            }
+    pub(super) fn on_hello(&mut self, connection: &mut Connection, hello: Hello) {
+        if hello.epoch_seen > self.epoch() {
+            return self.on_higher_epoch(connection);
+        }
+        self.on_longest_lease(connection);
+        if self.foragers.on_hello(connection, hello, &mut self.proposals) {
+            self.planner.request_decision();
         }
     }
 
-    pub(super) fn on_masked_result(&mut self, id: SessionId, MaskedResult { attempt, result }: MaskedResult) {
-        let message = TaskResult { attempt, outcome: antfarm_protocol::Outcome::Succeeded { result } }.into();
-        self.foragers.on_report(id, Report { message, masked: true, outputs: None }, &mut self.proposals);
+    pub(super) fn on_heartbeat(&mut self, connection: &mut Connection, heartbeat: &Heartbeat) {
+        if heartbeat.epoch_seen > self.epoch() {
+            self.on_higher_epoch(connection);
+        } else if self.foragers.on_heartbeat(connection, heartbeat, self.planner.in_flight()) {
+            self.planner.request_sweep();
+        }
     }
 
-    pub(super) fn on_files_result(
-        &mut self,
-        id: SessionId,
-        FilesResult { attempt, result, masked, outputs }: FilesResult,
-    ) {
-        let message = TaskResult { attempt, outcome: antfarm_protocol::Outcome::Succeeded { result } }.into();
-        self.foragers.on_report(id, Report { message, masked, outputs: Some(Box::new(outputs)) }, &mut self.proposals);
+    pub(super) fn on_report(&mut self, id: SessionId, report: Report) {
+        self.foragers.on_report(id, report, &mut self.proposals);
     }
 
-    pub(super) fn on_files(&mut self, connection: &mut Connection, message: FilesMessage) {
-        self.foragers.on_files(connection, message, &mut self.proposals);
+    pub(super) fn on_store(&mut self, id: SessionId, store: &ForagerStore) {
+        self.foragers.on_store(id, store);
+    }
+
+    pub(super) fn on_inputs_read(&self, connection: &mut Connection, read: InputsRead) {
+        self.foragers.on_inputs_read(connection, read);
+    }
+
+    pub(super) fn on_transfers(&mut self, id: SessionId, Transfers { transfers }: Transfers) {
+        self.foragers.on_transfers(id, transfers, &mut self.proposals);
     }
 
     /// Handles a forager that reports a higher epoch. One broken forager must not depose a leader, so a quorum read
@@ -330,7 +306,7 @@ impl Leadership {
     pub(super) async fn flush(&mut self, connections: &mut Connections) -> Result<(), LeadershipLoss> {
         // Queue the start reports that are due, even during a quorum check. Otherwise they would stay overdue and wake
         // the task in a busy loop.
-        self.foragers.queue_due_starts(&mut self.proposals);
+        self.foragers.queue_due_reports(&mut self.proposals);
         self.planner.check_rates(&self.context);
         if self.quorum_check.is_pending() {
             return Ok(());

@@ -80,10 +80,6 @@ impl Registrations {
 }
 
 impl PendingRegistration {
-    pub(super) fn name(&self) -> &str {
-        self.hello.name.as_str()
-    }
-
     /// Keeps a report until the registration is applied.
     pub(super) fn buffer(&mut self, report: Report) {
         if self.early_reports.len() < MAX_EARLY_REPORTS {

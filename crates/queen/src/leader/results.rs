@@ -5,8 +5,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use antfarm_model::{ForagerNo, Outputs};
-use antfarm_protocol::{AttemptRef, AttemptUsages, ForagerMessage};
+use antfarm_model::{ForagerNo, Outputs, ResourceUsage};
+use antfarm_protocol::session::AttemptEnd;
+use antfarm_protocol::{AttemptRef, AttemptUsages, JsonText};
 use antfarm_scheduler::{AttemptId, AttemptOutcome, Command, FailureKind, ResourceCommand, Rule};
 
 use super::clock::Clock;
@@ -22,18 +23,25 @@ use crate::sessions::SessionId;
 const START_DELAY: Duration = Duration::from_millis(2);
 
 /// A forager's message that attempts have started or ended.
-pub(super) struct Report {
-    pub(super) message: ForagerMessage,
-    /// Whether the report is a result in which the forager masked a secret.
-    pub(super) masked: bool,
-    /// The files that the attempt stored, if the report is a result with any.
-    pub(super) outputs: Option<Box<Outputs>>,
+pub(super) enum Report {
+    Started(Vec<AttemptRef>),
+    Ended(AttemptEnd),
+}
+
+impl Report {
+    /// The label in the metric of stale messages.
+    pub(super) fn type_name(&self) -> &'static str {
+        match self {
+            Self::Started(_) => "task.accept",
+            Self::Ended(end) => end.ending.type_name(),
+        }
+    }
 }
 
 #[derive(Default)]
 pub(super) struct ResultTracker {
-    /// The latest usage that each forager reported, until it is queued for proposal.
-    usages: BTreeMap<ForagerNo, AttemptUsages>,
+    /// Reported usages that are not queued for proposal yet.
+    usages: BTreeMap<ForagerNo, Vec<(AttemptId, ResourceUsage)>>,
     /// Reported starts that are not queued for proposal yet.
     starts: BTreeSet<(ForagerNo, AttemptId)>,
     /// The monotonic time by which `starts` must be queued.
@@ -52,18 +60,18 @@ pub(super) enum Confirm {
 }
 
 impl ResultTracker {
-    pub(super) fn record_usage(&mut self, forager: ForagerNo, sent: AttemptUsages, proposals: &mut Proposals) {
-        self.queue_usage(forager, proposals);
-        self.usages.insert(forager, sent);
+    /// Queues the usages ahead of their results. One command for many lets adjacent results still share theirs.
+    pub(super) fn queue_usages(&mut self, proposals: &mut Proposals) {
+        for (forager, all) in std::mem::take(&mut self.usages) {
+            for usages in all.chunks(AttemptUsages::MAX_USAGES) {
+                let commands = vec![ResourceCommand::ReportUsage { forager, usages: usages.into() }.into()];
+                proposals.requeue(vec![Item { commands, origin: Origin::Internal }]);
+            }
+        }
     }
 
-    pub(super) fn queue_usage(&mut self, forager: ForagerNo, proposals: &mut Proposals) {
-        let Some(sent) = self.usages.remove(&forager) else { return };
-        let usages = sent.usages.iter().map(|one| (convert::attempt_id(one.attempt), one.usage)).collect();
-        proposals.queue(Item {
-            commands: vec![ResourceCommand::ReportUsage { forager, usages }.into()],
-            origin: Origin::Internal,
-        });
+    pub(super) fn record_usage(&mut self, forager: ForagerNo, attempt: AttemptId, usage: ResourceUsage) {
+        self.usages.entry(forager).or_default().push((attempt, usage));
     }
 
     pub(super) fn record_start(&mut self, clock: &Clock, forager: ForagerNo, attempt: AttemptId) {
@@ -132,33 +140,24 @@ impl ResultTracker {
     }
 }
 
-/// The outcome to commit for a result that a forager reported.
-pub(super) fn reported_outcome(
+/// The outcome to commit for a success. The leader does not rely on the forager's own limit of the result's size.
+pub(super) fn succeeded(
     context: &Context,
-    outcome: AttemptOutcome,
+    result: JsonText,
     masked: bool,
     outputs: Option<Box<Outputs>>,
 ) -> AttemptOutcome {
-    let limit = Size(context.settings.limits.result_bytes.into());
-    let outcome = note_feature_level(context, enforce_size_limit(outcome, limit));
-    let AttemptOutcome::Succeeded { result } = outcome else { return outcome };
+    let (result, limit) = (result.into_text(), Size(context.settings.limits.result_bytes.into()));
+    if result.len() as u64 > limit.0 {
+        let message = format!("the forager sent a result of {} bytes, and at most {limit} are accepted", result.len());
+        return failed(context, AttemptOutcome::Failed { kind: FailureKind::ResultTooLarge, message: message.into() });
+    }
     // Below feature level 3 no node has outputs, and older members would halt on an entry with any.
     match outputs.filter(|_| context.read(|state| state.follows(Rule::Files))) {
         Some(outputs) => AttemptOutcome::SucceededWithOutputs { result, masked, outputs },
         None if masked => AttemptOutcome::SucceededMasked { result },
         None => AttemptOutcome::Succeeded { result },
     }
-}
-
-/// Turns an oversized result into a failure. The leader does not rely on the forager's own limit.
-fn enforce_size_limit(outcome: AttemptOutcome, limit: Size) -> AttemptOutcome {
-    if let AttemptOutcome::Succeeded { result } = &outcome
-        && result.len() as u64 > limit.0
-    {
-        let message = format!("the forager sent a result of {} bytes, and at most {limit} are accepted", result.len());
-        return AttemptOutcome::Failed { kind: FailureKind::ResultTooLarge, message: message.into() };
-    }
-    outcome
 }
 
 /// Counts a masked result in the metrics. Below feature level 3 the state cannot record masking, so this also logs a
@@ -178,8 +177,8 @@ fn account_for_masking(context: &Context, attempt: AttemptRef, mut command: Comm
     command
 }
 
-/// At feature level 1, extends the message of a permanent failure to explain why it is still retried.
-fn note_feature_level(context: &Context, mut outcome: AttemptOutcome) -> AttemptOutcome {
+/// The outcome to commit for a failure. At feature level 1, the message of a permanent one explains why it is still retried.
+pub(super) fn failed(context: &Context, mut outcome: AttemptOutcome) -> AttemptOutcome {
     if outcome.is_permanent_failure()
         && context.read(|state| !state.follows(Rule::PermanentFailures))
         && let AttemptOutcome::Failed { message, .. } | AttemptOutcome::FailedPermanently { message, .. } = &mut outcome

@@ -2,7 +2,7 @@
 
 use std::sync::{Arc, Weak};
 
-use antfarm_protocol::Work;
+use antfarm_protocol::session::Task;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 /// No assignment is rendered for a forager while this many bytes of arguments wait for it.
@@ -13,8 +13,8 @@ pub(super) struct SendWindow {
     free: Arc<Semaphore>,
     /// The bytes that are not in a batch yet.
     added: usize,
-    /// The latest work, which the instances of an array share.
-    latest: Weak<Work>,
+    /// The latest task, which the instances of an array share.
+    latest: Weak<Task>,
     /// Whether the last dispatch left assignments unsent.
     pub(super) is_behind: bool,
 }
@@ -28,10 +28,10 @@ impl SendWindow {
         self.added >= self.free.available_permits()
     }
 
-    pub(super) fn add(&mut self, work: &Arc<Work>) {
-        if self.latest.as_ptr() != Arc::as_ptr(work) {
-            self.latest = Arc::downgrade(work);
-            self.added += work.args.as_str().len();
+    pub(super) fn add(&mut self, task: &Arc<Task>) {
+        if self.latest.as_ptr() != Arc::as_ptr(task) {
+            self.latest = Arc::downgrade(task);
+            self.added += task.command.args().as_str().len();
         }
     }
 

@@ -8,10 +8,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use antfarm_model::{Epoch, ForagerNo, Name};
-use antfarm_protocol::{ForagerMessage, ForagerResources, HeartbeatAck, HistoryRead};
+use antfarm_protocol::session::ToQueen;
+use antfarm_protocol::{Heartbeat, HeartbeatAck, HistoryRead};
 use antfarm_replication::health::Check;
 use antfarm_replication::{ConfirmedLeadership as Confirmation, Leadership as Hint, NotLeading};
-use antfarm_scheduler::{Capability, ForagerCapacity, Refusal};
+use antfarm_scheduler::{Capability, Refusal};
 use tokio::sync::{Notify, mpsc, oneshot, watch};
 use tokio::time::MissedTickBehavior;
 
@@ -19,6 +20,7 @@ use super::connections::Connections;
 use super::context::Context;
 use super::leadership::{Leadership, LeadershipLoss};
 use super::proposals::Settled;
+use super::results::Report;
 use super::{convert, large_arguments, welcome};
 use crate::proposal_queue::{ProposeFailure, Request};
 use crate::sessions::{ForagerHistory, ForagerLog, MAX_QUEUED_EVENTS, SessionEvent, SessionId};
@@ -311,56 +313,13 @@ impl Task {
         }
     }
 
-    fn on_capacity(&mut self, id: SessionId, ForagerResources { capacity, enforcement }: ForagerResources) {
-        let Some(connection) = self.connections.get_mut(id) else { return };
-        connection.capacity = Some(Arc::new(ForagerCapacity { resources: capacity, enforcement }));
-        if let Some(leadership) = &mut self.leadership {
-            leadership.on_details(id);
-        }
-    }
-
     fn on_session_event(&mut self, event: SessionEvent) {
         match event {
             SessionEvent::Opened(id, sender, level) => self.connections.open(id, sender, level),
-            SessionEvent::Labels(id, labels) => {
-                if let Some(connection) = self.connections.get_mut(id) {
-                    connection.labels = labels;
-                }
-            }
-            SessionEvent::Capacity(id, sent) => self.on_capacity(id, *sent),
-            SessionEvent::Usage(id, sent, _permit) => {
-                if let Some(leadership) = &mut self.leadership {
-                    leadership.on_usage(id, sent);
-                }
-            }
-            SessionEvent::Prefetch(id, offer) => {
-                if let (Some(connection), Some(leadership)) = (self.connections.get_mut(id), &mut self.leadership) {
-                    connection.prefetch = Some(offer);
-                    leadership.on_details(id);
-                }
-            }
-            SessionEvent::Goodbye(id, goodbye) => {
-                if let Some(leadership) = &mut self.leadership {
-                    leadership.on_goodbye(id, goodbye);
-                }
-            }
             SessionEvent::Closed(id) => self.close(id),
             SessionEvent::Received(id, messages, _permit) => {
                 for message in messages {
                     self.on_message(id, message);
-                }
-            }
-            SessionEvent::MaskedResult(id, result, _permit) => match &mut self.leadership {
-                Some(leadership) => leadership.on_masked_result(id, result),
-                None => self.shared.metrics.stale_message("task.result"),
-            },
-            SessionEvent::FilesResult(id, result, _permit) => match &mut self.leadership {
-                Some(leadership) => leadership.on_files_result(id, *result),
-                None => self.shared.metrics.stale_message("task.result"),
-            },
-            SessionEvent::Files(id, message, _permit) => {
-                if let (Some(connection), Some(leadership)) = (self.connections.get_mut(id), &mut self.leadership) {
-                    leadership.on_files(connection, message);
                 }
             }
             SessionEvent::LogRequested(forager, attempt, offset, reply_to) => {
@@ -369,24 +328,7 @@ impl Task {
                     connection.request_log(convert::attempt_ref(attempt), offset, reply_to);
                 }
             }
-            SessionEvent::LongestLease(id, lease) => {
-                let Some(connection) = self.connections.get_mut(id) else { return };
-                connection.longest_lease = Some(lease);
-                if let Some(leadership) = &mut self.leadership {
-                    leadership.on_longest_lease(connection);
-                }
-            }
             SessionEvent::HistoryRequested(forager, read, reply_to) => self.request_history(forager, read, reply_to),
-            SessionEvent::HistoryChunk(id, chunk, _permit) => {
-                if let Some(connection) = self.connections.get_mut(id) {
-                    connection.on_history(chunk);
-                }
-            }
-            SessionEvent::LogChunk(id, chunk, _permit) => {
-                if let Some(connection) = self.connections.get_mut(id) {
-                    connection.on_log(chunk.request, ForagerLog::Chunk(chunk));
-                }
-            }
         }
     }
 
@@ -410,25 +352,65 @@ impl Task {
         }
     }
 
-    fn on_message(&mut self, id: SessionId, message: ForagerMessage) {
-        if let ForagerMessage::Hello(hello) = &message
+    fn on_message(&mut self, id: SessionId, message: ToQueen) {
+        if let ToQueen::Hello(hello) = &message
             && self.shared.replica.read(|state| state.is_forager_revoked(hello.name.as_str()))
         {
             return self.close_revoked(id, hello.name.clone());
         }
         let Some(connection) = self.connections.get_mut(id) else { return };
         match (message, &mut self.leadership) {
-            (ForagerMessage::Log(log), _) => {
-                connection.on_log(log.request, ForagerLog::Tail(log.found.then_some(log.text)));
-            }
-            (message, Some(leadership)) => leadership.on_message(connection, message),
-            (ForagerMessage::Hello(_), None) => connection.queue(welcome::from_follower(&self.shared)),
-            (ForagerMessage::Heartbeat(heartbeat), None) => {
-                let sequence = heartbeat.sequence;
+            (ToQueen::Hello(hello), Some(leadership)) => leadership.on_hello(connection, *hello),
+            (ToQueen::Hello(_), None) => connection.queue(welcome::from_follower(&self.shared)),
+            (ToQueen::Heartbeat(heartbeat), Some(leadership)) => leadership.on_heartbeat(connection, &heartbeat),
+            (ToQueen::Heartbeat(Heartbeat { sequence, .. }), None) => {
                 connection.queue(HeartbeatAck { epoch: None, incarnation: None, sequence, lease_ms: None });
             }
-            // This queen is not the leader, so ignore the report. The forager resends it to the next leader.
-            (report, None) => self.shared.metrics.stale_message(report.type_name()),
+            (ToQueen::Profile(profile), leadership) => {
+                connection.profile = *profile;
+                if let Some(leadership) = leadership {
+                    leadership.on_details(id);
+                }
+            }
+            (ToQueen::LongestLease(lease), leadership) => {
+                connection.longest_lease = Some(lease);
+                if let Some(leadership) = leadership {
+                    leadership.on_longest_lease(connection);
+                }
+            }
+            (ToQueen::Prefetch(offer), Some(leadership)) => {
+                connection.prefetch = Some(offer);
+                leadership.on_details(id);
+            }
+            (ToQueen::Accept(accept), _) => self.on_report(id, Report::Started(accept.attempts)),
+            (ToQueen::Ended(end), _) => self.on_report(id, Report::Ended(end)),
+            (ToQueen::Log(chunk), _) => connection.on_log(chunk.request, ForagerLog::Chunk(chunk)),
+            (ToQueen::LogTail(log), _) => {
+                connection.on_log(log.request, ForagerLog::Tail(log.found.then_some(log.text)))
+            }
+            (ToQueen::History(chunk), _) => connection.on_history(chunk),
+            (ToQueen::Goodbye(goodbye), Some(leadership)) => leadership.on_goodbye(id, goodbye),
+            (ToQueen::Store(store), Some(leadership)) => leadership.on_store(id, &store),
+            (ToQueen::ReadInputs(read), Some(leadership)) => leadership.on_inputs_read(connection, read),
+            (ToQueen::Transfers(transfers), Some(leadership)) => leadership.on_transfers(id, transfers),
+            // The forager repeats the first group to the next leader, and the session's own task handles the second.
+            (
+                ToQueen::Prefetch(_)
+                | ToQueen::Goodbye(_)
+                | ToQueen::Store(_)
+                | ToQueen::ReadInputs(_)
+                | ToQueen::Transfers(_),
+                None,
+            )
+            | (ToQueen::ReadBundle(_) | ToQueen::Workers(_) | ToQueen::Disk(_), _) => {}
+        }
+    }
+
+    /// A follower ignores a report. The forager resends it to the next leader.
+    fn on_report(&mut self, id: SessionId, report: Report) {
+        match &mut self.leadership {
+            Some(leadership) => leadership.on_report(id, report),
+            None => self.shared.metrics.stale_message(report.type_name()),
         }
     }
 

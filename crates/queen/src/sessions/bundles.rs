@@ -1,7 +1,8 @@
 //! Serves chunks of bundles from this queen's copy of the state, without the leader task.
 
 use antfarm_model::Name;
-use antfarm_protocol::{BundleChunk, BundleRead, Extension};
+use antfarm_protocol::session::codec::Format;
+use antfarm_protocol::{BundleChunk, BundleRead, Frame};
 use antfarm_scheduler::State;
 use tokio::sync::mpsc;
 
@@ -17,7 +18,8 @@ pub(super) async fn serve(
     id: SessionId,
     permitted: &PermittedName,
     mut reads: mpsc::Receiver<BundleRead>,
-    chunks: mpsc::Sender<String>,
+    chunks: mpsc::Sender<Vec<Frame>>,
+    format: Format,
 ) {
     while let Some(read) = reads.recv().await {
         let Ok(room) = chunks.reserve().await else { return };
@@ -31,7 +33,7 @@ pub(super) async fn serve(
             });
             let data = bundle.as_ref().map(|bundle| bundle.read(offset, BundleChunk::MAX_BYTES)).unwrap_or_default();
             let total = bundle.map(|bundle| bundle.size());
-            Extension::BundleChunk(BundleChunk { digest, offset, total, data }).encode()
+            format.to_forager(&[BundleChunk { digest, offset, total, data }.into()]).flatten().collect()
         });
         room.send(encoded.await);
     }

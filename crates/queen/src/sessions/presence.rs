@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use antfarm_model::Name;
-use antfarm_protocol::{DiskReport, ForagerMessage, WorkerReport};
+use antfarm_protocol::{DiskReport, WorkerReport};
 
 use super::SessionId;
 
@@ -56,13 +56,12 @@ impl Presence {
         );
     }
 
-    pub(super) fn observe(&self, id: SessionId, message: &ForagerMessage, now: Duration) {
-        if let ForagerMessage::Hello(hello) = message {
-            let process = Some((hello.name.clone(), hello.process));
-            self.all().entry(id).and_modify(|session| (session.process, session.seen_at) = (process, now));
-        } else if let ForagerMessage::Heartbeat(_) = message {
-            self.all().entry(id).and_modify(|session| session.seen_at = now);
-        }
+    pub(super) fn on_hello(&self, id: SessionId, process: Process, now: Duration) {
+        self.all().entry(id).and_modify(|session| (session.process, session.seen_at) = (Some(process), now));
+    }
+
+    pub(super) fn on_heartbeat(&self, id: SessionId, now: Duration) {
+        self.all().entry(id).and_modify(|session| session.seen_at = now);
     }
 
     pub(super) fn set_workers(&self, id: SessionId, report: WorkerReport) {

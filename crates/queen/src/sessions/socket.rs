@@ -4,10 +4,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use antfarm_model::ProtocolLevel;
-use antfarm_protocol::{
-    BundleRead, Codec, EncodeError, Extension, ForagerMessage, Frame, LogBytes, LogChunk, QueenMessage, headers,
-    transfer_time,
-};
+use antfarm_protocol::session::codec::{Format, QueenDecoder};
+use antfarm_protocol::session::{ToForager, ToQueen};
+use antfarm_protocol::{BundleRead, Codec, EncodeError, Frame, headers, transfer_time};
 use axum::extract::ws::{CloseFrame, Message, WebSocket, WebSocketUpgrade, close_code};
 use axum::http::HeaderMap;
 use axum::response::Response;
@@ -17,7 +16,7 @@ use tokio::sync::{mpsc, watch};
 
 use super::cluster_headers::cluster_headers;
 use super::version::forager_version;
-use super::{Batch, FilesMessage, PermittedName, SessionEvent, SessionId, Transfer, bundles};
+use super::{Batch, PermittedName, SessionEvent, SessionId, Transfer, bundles};
 use crate::health::PADDING;
 use crate::shared::Shared;
 
@@ -33,6 +32,9 @@ const READ_BUFFER_BYTES: usize = 16 << 10;
 
 /// Foragers send and accept frames of up to this size, regardless of `limits.frame_bytes`.
 const FORAGER_FRAME_BYTES: usize = 4 << 20;
+
+/// Small frames share a write, up to about this size.
+const JOINED_WRITE_BYTES: usize = 64 << 10;
 
 /// Maximum number of queued batches that are encoded and written together.
 const MAX_BATCHES: usize = 64;
@@ -58,7 +60,8 @@ pub(crate) fn upgrade(shared: Shared, request: &HeaderMap, name: PermittedName, 
     let offer = request.get(headers::LEVEL).and_then(|level| level.to_str().ok());
     // Each release has raised the feature and protocol levels together, so a queen that emulates an older release also
     // uses that release's protocol.
-    let format = Format { codec, bytes, level: ProtocolLevel(shared.replica.max_level().0).negotiate(offer) };
+    let format =
+        Format { codec, frame_bytes: bytes, level: ProtocolLevel(shared.replica.max_level().0).negotiate(offer) };
     let version = forager_version(request, codec).map(str::to_owned);
     let is_relayed = request.contains_key(headers::RELAYED);
     // axum runs this callback on a task of its own, so spawn the session on this queen's `Env`.
@@ -69,15 +72,6 @@ pub(crate) fn upgrade(shared: Shared, request: &HeaderMap, name: PermittedName, 
     response.headers_mut().extend(identity);
     response.headers_mut().insert(headers::LEVEL, format.level.0.into());
     response
-}
-
-/// How a session's frames are encoded.
-#[derive(Clone, Copy)]
-struct Format {
-    codec: Codec,
-    /// The maximum frame size.
-    bytes: usize,
-    level: ProtocolLevel,
 }
 
 /// Runs a session until either side closes it or its cluster headers become outdated.
@@ -106,7 +100,7 @@ async fn run_session(
             () = outdated => {}
             () = receive(&shared, id, &name, stream, &channels, format) => {}
             _ = send(&shared, id, sink, unsent, bundle_chunks, received_parts, format) => {}
-            () = bundles::serve(&shared, id, &name, unanswered, answers) => {}
+            () = bundles::serve(&shared, id, &name, unanswered, answers, format) => {}
         }
     };
     shared.faults.unless_cut_off(is_relayed, std::pin::pin!(session)).await;
@@ -127,8 +121,9 @@ async fn receive(
     name: &PermittedName,
     mut stream: SplitStream<WebSocket>,
     Channels { replies, pongs, bundle_reads }: &Channels,
-    Format { codec, bytes, level }: Format,
+    format: Format,
 ) {
+    let (sessions, mut decoder) = (&shared.sessions, QueenDecoder::default());
     let silence_limit = || shared.settings.current().policy.heartbeat.to_std() * SILENT_HEARTBEATS;
     while let Ok(Some(Ok(message))) = tokio::time::timeout(silence_limit(), stream.next()).await {
         let frame = match &message {
@@ -143,90 +138,62 @@ async fn receive(
             Message::Ping(_) => continue,
             Message::Close(_) => return,
         };
-        match codec.decode::<ForagerMessage>(frame, bytes) {
-            Ok(mut messages) => {
-                let is_forged =
-                    |message: &_| matches!(message, ForagerMessage::Hello(hello) if !name.allows(&hello.name, shared));
-                if messages.iter().any(is_forged) {
+        let messages = match decoder.decode(format, frame) {
+            Ok(messages) => messages,
+            Err(error) => return tracing::warn!(%error, "cannot decode a frame from a forager; closing the session"),
+        };
+        let (mut for_leader, mut acks) = (Vec::with_capacity(messages.len()), Vec::new());
+        for message in messages {
+            match message {
+                ToQueen::Hello(hello) if !name.allows(&hello.name, shared) => return,
+                ToQueen::Hello(ref hello) => {
+                    sessions.presence.on_hello(id, (hello.name.clone(), hello.process), shared.env.monotonic());
+                    for_leader.push(message);
+                }
+                ToQueen::Heartbeat(ref heartbeat) => {
+                    sessions.presence.on_heartbeat(id, shared.env.monotonic());
+                    match sessions.renewals.renew(id, heartbeat) {
+                        Some(ack) => acks.push(ack.into()),
+                        None => for_leader.push(message),
+                    }
+                }
+                ToQueen::Goodbye(ref goodbye) => {
+                    if name.allows(&goodbye.name, shared) {
+                        sessions.deliver(id, vec![message], frame.len()).await;
+                    }
                     return;
                 }
-                let acks = renew_leases(shared, id, &mut messages);
-                let reply = |messages| replies.upgrade()?.try_send(Batch { messages, ..Batch::default() }).ok();
-                if !acks.is_empty() && reply(acks).is_none() {
-                    return;
-                }
-                if !messages.is_empty() && !shared.sessions.deliver(id, messages, frame.len()).await {
-                    return;
-                }
-            }
-            Err(error) => {
-                let sessions = &shared.sessions;
-                let reserve = || sessions.reserve(frame.len());
-                let files = |message, permit| SessionEvent::Files(id, message, permit);
-                // A send below fails only if the leader task has ended, so its error is ignored.
-                let event = match Extension::decode_at(frame, level) {
-                    Some(Extension::LogChunk(chunk)) => SessionEvent::LogChunk(id, as_bytes(chunk), reserve().await),
-                    Some(Extension::LogBytes(chunk)) => SessionEvent::LogChunk(id, chunk, reserve().await),
-                    Some(Extension::FilesResult(result)) => SessionEvent::FilesResult(id, result, reserve().await),
-                    Some(Extension::ForagerStore(store)) => files(FilesMessage::Store(store), reserve().await),
-                    Some(Extension::InputsRead(read)) => files(FilesMessage::InputsRead(read), reserve().await),
-                    Some(Extension::Transfers(all)) => files(FilesMessage::Transfers(all), reserve().await),
-                    Some(Extension::BundleRead(read)) => {
-                        let _ = bundle_reads.try_send(read); // the forager repeats a read that is dropped
-                        continue;
-                    }
-                    Some(Extension::Workers(report)) => {
-                        sessions.presence.set_workers(id, report);
-                        continue;
-                    }
-                    Some(Extension::Disk(report)) => {
-                        sessions.presence.set_disk(id, report);
-                        continue;
-                    }
-                    Some(Extension::MaskedResult(result)) => SessionEvent::MaskedResult(id, result, reserve().await),
-                    Some(Extension::HistoryChunk(chunk)) => SessionEvent::HistoryChunk(id, chunk, reserve().await),
-                    Some(Extension::LongestLease(lease)) => SessionEvent::LongestLease(id, lease),
-                    Some(Extension::Labels(sent)) => SessionEvent::Labels(id, sent.labels),
-                    Some(Extension::Capacity(sent)) => SessionEvent::Capacity(id, Box::new(sent)),
-                    Some(Extension::Usage(sent)) => SessionEvent::Usage(id, sent, reserve().await),
-                    Some(Extension::Prefetch(offer)) => SessionEvent::Prefetch(id, offer),
-                    Some(Extension::Goodbye(goodbye)) => {
-                        if name.allows(&goodbye.name, shared) {
-                            let _ = sessions.events.send(SessionEvent::Goodbye(id, goodbye)).await;
-                        }
-                        return;
-                    }
-                    _ => return tracing::warn!(%error, "cannot decode a frame from a forager; closing the session"),
-                };
-                let _ = sessions.events.send(event).await;
+                ToQueen::ReadBundle(read) => drop(bundle_reads.try_send(read)), // the forager repeats a dropped read
+                ToQueen::Workers(report) => sessions.presence.set_workers(id, report),
+                ToQueen::Disk(report) => sessions.presence.set_disk(id, report),
+                ToQueen::Profile(_)
+                | ToQueen::LongestLease(_)
+                | ToQueen::Prefetch(_)
+                | ToQueen::Accept(_)
+                | ToQueen::Ended(_)
+                | ToQueen::Log(_)
+                | ToQueen::LogTail(_)
+                | ToQueen::History(_)
+                | ToQueen::Store(_)
+                | ToQueen::ReadInputs(_)
+                | ToQueen::Transfers(_) => for_leader.push(message),
             }
         }
+        let reply = |messages| replies.upgrade()?.try_send(Batch { messages, ..Batch::default() }).ok();
+        if !acks.is_empty() && reply(acks).is_none() {
+            return;
+        }
+        if !for_leader.is_empty() && !sessions.deliver(id, for_leader, frame.len()).await {
+            return;
+        }
     }
-}
-
-fn as_bytes(LogChunk { request, found, running, omitted, text, next, more }: LogChunk) -> LogBytes {
-    LogBytes { request, found, running, omitted, data: text.into_bytes(), next, more }
-}
-
-/// Answers the heartbeats for which this session has a renewal permit. Removes them from `messages`, and returns the
-/// acknowledgements.
-fn renew_leases(shared: &Shared, id: SessionId, messages: &mut Vec<ForagerMessage>) -> Vec<QueenMessage> {
-    let (mut acks, now) = (Vec::new(), shared.env.monotonic());
-    messages.retain(|message| {
-        shared.sessions.presence.observe(id, message, now);
-        let ForagerMessage::Heartbeat(heartbeat) = message else { return true };
-        let ack = shared.sessions.renewals.renew(id, heartbeat);
-        acks.extend(ack.map(QueenMessage::from));
-        ack.is_none()
-    });
-    acks
 }
 
 /// What a session writes next.
 enum Next {
     Batches,
     /// An encoded `queen.bundle_chunk`.
-    BundleChunk(String),
+    BundleChunk(Vec<Frame>),
     ArgsPart,
 }
 
@@ -237,9 +204,9 @@ async fn send(
     id: SessionId,
     mut sink: SplitSink<WebSocket, Message>,
     mut unsent: mpsc::Receiver<Batch>,
-    mut bundle_chunks: mpsc::Receiver<String>,
+    mut bundle_chunks: mpsc::Receiver<Vec<Frame>>,
     mut received_parts: watch::Receiver<u64>,
-    Format { codec, .. }: Format,
+    format: Format,
 ) -> Option<()> {
     let mut batches = Vec::new();
     let mut transfer: Option<(Arc<Transfer>, usize)> = None;
@@ -258,29 +225,29 @@ async fn send(
             count = unsent.recv_many(&mut batches, MAX_BATCHES) => if count > 0 { Next::Batches } else { break },
             Some(next) = bulk => next,
         };
-        let (text, parts, is_last_part) = match next {
+        let (frames, parts, is_last_part) = match next {
             Next::Batches => {
                 if let Some(latest) = batches.iter_mut().rev().find_map(|batch| batch.transfer.take()) {
                     transfer = Some((latest, 0));
                 }
                 let mut messages = batches.iter().flat_map(|batch| &batch.messages);
-                if messages.any(|message| matches!(message, QueenMessage::Refused(_))) {
+                if messages.any(|message| matches!(message, ToForager::Refused(_))) {
                     shared.sessions.presence.record_refusal(id, shared.env.monotonic());
                 }
-                write_batches(shared, &mut sink, &mut batches, codec).await?;
+                write_batches(shared, &mut sink, &mut batches, format).await?;
                 continue;
             }
-            Next::BundleChunk(text) => (text, PARTS_PER_CHUNK, false),
+            Next::BundleChunk(frames) => (frames, PARTS_PER_CHUNK, false),
             Next::ArgsPart => {
                 let (current, offset) = transfer.as_mut()?;
                 let part = current.part(*offset);
                 *offset += part.text.len();
                 let is_last_part = *offset >= part.total;
-                (Extension::ArgsPart(part).encode(), 1, is_last_part)
+                (vec![Format::args_part(part)], 1, is_last_part)
             }
         };
         sent_parts += parts;
-        write(&mut sink, vec![Frame::Text(text)]).await?;
+        write(&mut sink, frames).await?;
         let ping = Message::Ping(sent_parts.to_string().into());
         tokio::time::timeout(WRITE_TIMEOUT, sink.send(ping)).await.ok()?.ok()?;
         transfer.take_if(|_| is_last_part);
@@ -294,24 +261,24 @@ async fn write_batches(
     shared: &Shared,
     sink: &mut SplitSink<WebSocket, Message>,
     batches: &mut Vec<Batch>,
-    codec: Codec,
+    format: Format,
 ) -> Option<()> {
-    let extensions = batches.iter().flat_map(|batch| &batch.extensions);
-    let extensions: Vec<Frame> = extensions.map(|extension| Frame::Text(extension.encode())).collect();
     let _room: Vec<_> = batches.iter_mut().map(|batch| batch.room.take()).collect();
-    let messages: Vec<QueenMessage> = batches.drain(..).flat_map(|batch| batch.messages).collect();
+    let messages: Vec<ToForager> = batches.drain(..).flat_map(|batch| batch.messages).collect();
     shared.faults.delay_canaries(&messages).await;
     let log =
         |error: &EncodeError| tracing::error!(%error, "cannot encode a message for a forager; closing the session");
-    // Assignments share their arguments in memory, but not always in their frames.
-    let frames = codec.small_frames(&messages, FORAGER_FRAME_BYTES).inspect_err(log).ok()?;
-    if !extensions.is_empty() {
-        write(sink, extensions).await?;
+    let (mut unwritten, mut bytes) = (Vec::new(), 0);
+    for frame in (Format { frame_bytes: FORAGER_FRAME_BYTES, ..format }).to_forager(&messages) {
+        let frame = frame.inspect_err(log).ok()?;
+        bytes += frame.as_bytes().len();
+        unwritten.push(frame);
+        if bytes >= JOINED_WRITE_BYTES {
+            write(sink, std::mem::take(&mut unwritten)).await?;
+            bytes = 0;
+        }
     }
-    for frame in frames {
-        write(sink, vec![frame.inspect_err(log).ok()?]).await?;
-    }
-    Some(())
+    write(sink, unwritten).await
 }
 
 /// Writes the frames with one flush.

@@ -3,28 +3,23 @@
 use std::time::Duration;
 
 use antfarm_model::{EffectClass, Resource, Resources};
-use antfarm_protocol::{Assign, RejectReason, TaskResources};
+use antfarm_protocol::session::{Acceptance, Assignment, AttemptEnd, Ending, Failure};
+use antfarm_protocol::{FailureKind, RejectReason};
 use antfarm_storage::StorageError;
 
 use super::Attempts;
 use super::allocations::GpuWorker;
 use super::prefetch::Prefetcher;
+use crate::attempt::failure;
 use crate::event_loop::cluster::Cluster;
 use crate::event_loop::table::AttemptState;
-use crate::report::Report;
+use crate::executor::Tool;
 
 impl Attempts {
-    /// Handles `task.resources`, which precedes each assignment of the attempt, including a repeated one.
-    pub(in crate::event_loop) fn add_request(&mut self, TaskResources { attempt, resources }: TaskResources) {
-        if matches!(self.table.state_of(&attempt), AttemptState::New) {
-            self.announced.entry(attempt, |it| self.table.is_open(it)).request = Some(Box::new(resources));
-        }
-    }
-
-    /// Handles `task.assign`. A repeated assignment never starts the attempt twice.
+    /// A repeated assignment never starts the attempt twice.
     pub(in crate::event_loop) fn assign(
         &mut self,
-        assign: Assign,
+        assign: Assignment,
         draining: bool,
         cluster: &mut Cluster,
     ) -> Result<(), StorageError> {
@@ -33,7 +28,7 @@ impl Attempts {
         match self.table.state_of(&attempt) {
             AttemptState::Running(running) => {
                 // Only an accepted attempt can time out, so a start that hangs must not wait forever.
-                let timeout = Duration::from_millis(assign.work.timeout_ms);
+                let timeout = Duration::from_millis(assign.task.timeout_ms);
                 running.awaits_start &= self.now.saturating_sub(running.began) < timeout;
                 self.accepted.extend((!running.awaits_start).then_some(attempt));
             }
@@ -52,55 +47,84 @@ impl Attempts {
     }
 
     /// Rejects, completes, starts or queues a new attempt.
-    fn admit(&mut self, assign: Assign, draining: bool, cluster: &mut Cluster) -> Result<(), StorageError> {
-        if let Some(reason) = self.reject_reason(&assign, draining) {
-            return self.close(Report::rejected(assign.attempt, reason), EffectClass::Pure, cluster);
-        }
-        if let Some(request) = self.announced.take_request(&assign.attempt)
-            && !self.allocate(&assign, request)
-        {
-            return self.close(Report::rejected(assign.attempt, RejectReason::NoSlot), EffectClass::Pure, cluster);
-        }
-        if let Some(outcome) = self.refuse_files(&assign) {
-            return self.close(Report::result(assign.attempt, outcome), EffectClass::Pure, cluster);
+    fn admit(&mut self, assign: Assignment, draining: bool, cluster: &mut Cluster) -> Result<(), StorageError> {
+        if let Some(ending) = self.refuse(&assign, draining) {
+            return self.close_unstarted(assign.attempt, ending, cluster);
         }
         if !self.needs_lease(&assign) && self.reserve_for_next()? {
             if let Some(outcome) = self.instant_outcome(&assign) {
                 self.count_call(&assign);
-                let report = Report::result(assign.attempt, outcome);
-                self.record_run_time(&assign, Duration::ZERO, report.is_success());
-                return self.close(report, assign.work.effects, cluster);
+                self.record_run_time(&assign, Duration::ZERO, outcome.is_success());
+                return self.close(AttemptEnd::new(assign.attempt, outcome), assign.task.effects, cluster);
             }
-            if self.has_slot(assign.work.class) {
+            if self.has_slot(assign.task.class) {
                 return self.take_slot(assign);
             }
         }
         let is_prefetched = self.prefetcher.is_some()
-            && self.table.taken(assign.work.class).0 >= self.config.slots
-            && !self.announced.needs_slot(&assign.attempt);
+            && self.table.taken(assign.task.class).0 >= self.config.slots
+            && assign.task.options.accept == Acceptance::Early;
         self.table.enqueue_as(assign, self.now, is_prefetched);
         Ok(())
     }
 
+    /// The end of a new attempt that the forager cannot run. Any other attempt gets its resources.
+    fn refuse(&mut self, assign: &Assignment, draining: bool) -> Option<Ending> {
+        if let Some(reason) = self.reject_reason(assign, draining) {
+            return Some(Ending::Rejected(reason));
+        }
+        if assign.task.options.resources.clone().is_some_and(|request| !self.allocate(assign, request)) {
+            return Some(Ending::Rejected(RejectReason::NoSlot));
+        }
+        self.unusable_option(assign).map(Ending::Failed)
+    }
+
+    /// The failure may be retried if another forager could run the attempt.
+    fn unusable_option(&self, Assignment { task, .. }: &Assignment) -> Option<Failure> {
+        let (tool, forager) = (&task.tool, &self.config.name);
+        let fail = |permanent, message| Some(Failure { permanent, ..failure(FailureKind::NotStarted, message) });
+        if let Some(field) = task.options.unknown.keys().next() {
+            return fail(false, format!("the forager {forager} does not know the option `{field:.100}`; upgrade it"));
+        }
+        task.options.files.as_ref().filter(|files| files.needs_directory())?;
+        match self.tools.find(tool)? {
+            Tool::Program(program) if program.allows_files() => None,
+            Tool::Program(_) => fail(
+                false,
+                format!(
+                    "the node has inputs or outputs, but the tool {tool} may not receive files on the forager \
+                     {forager}: set `allow_files = true` under [tools.{tool}] in its configuration"
+                ),
+            ),
+            Tool::BuiltIn(_) => fail(
+                true,
+                format!(
+                    "the built-in tool {tool} cannot have inputs or outputs: use `run`, or a declared tool with \
+                     `allow_files = true`"
+                ),
+            ),
+        }
+    }
+
     /// Returns false if too little is free.
-    fn allocate(&mut self, assign: &Assign, request: Resources) -> bool {
-        let name = (request.amount(&Resource::Gpus) > 0).then(|| self.tools.worker_name(&assign.work)).flatten();
-        let bundle = self.announced.files(&assign.attempt).and_then(|files| files.bundle);
-        let is_guarded = assign.work.effects == EffectClass::Guarded;
+    fn allocate(&mut self, assign: &Assignment, request: Resources) -> bool {
+        let name = (request.amount(&Resource::Gpus) > 0).then(|| self.tools.worker_name(&assign.task)).flatten();
+        let bundle = assign.task.options.files.as_ref().and_then(|files| files.bundle);
+        let is_guarded = assign.task.effects == EffectClass::Guarded;
         let worker = name.map(|name| GpuWorker { name, bundle, is_guarded, request: request.clone() });
         self.allocations.allocate(assign.attempt, request, worker.as_ref())
     }
 
-    fn reject_reason(&self, assign: &Assign, draining: bool) -> Option<RejectReason> {
-        let (taken, taken_of_class) = self.table.taken(assign.work.class);
+    fn reject_reason(&self, assign: &Assignment, draining: bool) -> Option<RejectReason> {
+        let (taken, taken_of_class) = self.table.taken(assign.task.class);
         // Irrevocable attempts are never prefetched.
         let prefetch = self.prefetcher.as_ref().map_or(self.config.prefetch, Prefetcher::accepted_depth);
-        let beyond = if assign.work.effects == EffectClass::Irrevocable { 0 } else { prefetch };
-        let class_limit = self.config.class_slots.get(&assign.work.class);
+        let beyond = if assign.task.effects == EffectClass::Irrevocable { 0 } else { prefetch };
+        let class_limit = self.config.class_slots.get(&assign.task.class);
         let class_is_full = class_limit.is_some_and(|limit| taken_of_class >= limit.saturating_add(beyond));
         if draining {
             Some(RejectReason::Draining)
-        } else if self.tools.find(&assign.work.tool).is_none() {
+        } else if self.tools.find(&assign.task.tool).is_none() {
             Some(RejectReason::UnknownTool)
         } else if assign.deadline_ms == Some(0) {
             Some(RejectReason::DeadlinePassed)

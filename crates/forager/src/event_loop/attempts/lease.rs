@@ -1,18 +1,12 @@
 //! Tracks the lease, which permits the forager to run guarded attempts.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
-use antfarm_model::Span;
-use antfarm_protocol::{AttemptRef, LongestLease, MAX_ATTEMPTS};
+use antfarm_protocol::LongestLease;
 
 use crate::attempt::{Stop, StopCause};
 use crate::event_loop::table::AttemptTable;
 use crate::keeper::{Deadlines, Suspension};
-
-/// When this many disconnect grace periods are stored, the entries of attempts that are neither running nor queued are
-/// dropped.
-const MAX_GRACES: usize = 2 * MAX_ATTEMPTS;
 
 /// The time allowed for processes to exit after SIGKILL.
 const KILL_MARGIN: Duration = Duration::from_millis(100);
@@ -23,8 +17,6 @@ pub(crate) struct Lease {
     stop_at: Duration,
     /// The time between SIGTERM and SIGKILL.
     kill_grace: Duration,
-    /// Each unfinished attempt's disconnect grace, if it has one: how long the attempt may outlive the lease.
-    graces: BTreeMap<AttemptRef, Span>,
     suspension: Suspension,
     /// The longest lease granted recently, and when it would expire if the latest grant in its epoch had that length.
     longest: Option<(LongestLease, Duration)>,
@@ -33,9 +25,9 @@ pub(crate) struct Lease {
 impl Lease {
     /// Resumes the previous forager process's lease, whose deadlines the keeper retained. [`Deadlines::PAST`] means
     /// that there is no lease.
-    pub(crate) fn inherited(deadlines: Deadlines, graces: BTreeMap<AttemptRef, Span>, suspension: Suspension) -> Self {
+    pub(crate) fn inherited(deadlines: Deadlines, suspension: Suspension) -> Self {
         let Deadlines { stop_at, kill_at } = deadlines;
-        Self { stop_at, kill_grace: kill_at.saturating_sub(stop_at), suspension, longest: None, graces }
+        Self { stop_at, kill_grace: kill_at.saturating_sub(stop_at), suspension, longest: None }
     }
 
     /// The deadlines at which the keeper must stop and kill guarded attempts.
@@ -81,27 +73,12 @@ impl Lease {
         self.longest.map(|(longest, _)| longest)
     }
 
-    pub(super) fn add_grace(&mut self, attempt: AttemptRef, grace: Span, table: &AttemptTable) {
-        if self.graces.len() >= MAX_GRACES {
-            self.graces.retain(|attempt, _| table.is_open(attempt));
-        }
-        self.graces.insert(attempt, grace);
-    }
-
-    pub(super) fn remove_grace(&mut self, attempt: &AttemptRef) {
-        self.graces.remove(attempt);
-    }
-
-    pub(super) fn grace_of(&self, attempt: &AttemptRef) -> Span {
-        self.graces.get(attempt).copied().unwrap_or_default()
-    }
-
     /// The time until the lease ends or, if it has ended, until the next attempt's disconnect grace ends.
-    pub(super) fn next_stop_in(&self, boot_time: Duration) -> Option<Duration> {
+    pub(super) fn next_stop_in(&self, table: &AttemptTable, boot_time: Duration) -> Option<Duration> {
         if self.holds(boot_time) {
             return self.stop_at.checked_sub(boot_time);
         }
-        let stops = self.graces.values().map(|grace| self.deadlines().extended(grace.to_std()).stop_at);
+        let stops = table.running().map(|(_, running)| self.deadlines().extended(running.grace.to_std()).stop_at);
         stops.filter(|stop_at| *stop_at > boot_time).min()?.checked_sub(boot_time)
     }
 
@@ -111,7 +88,7 @@ impl Lease {
             return;
         }
         table.stop_each(Stop { grace: self.kill_grace, cause: StopCause::Interrupted }, |attempt, running| {
-            let is_expired = self.deadlines().extended(self.grace_of(attempt).to_std()).stop_at <= boot_time;
+            let is_expired = self.deadlines().extended(running.grace.to_std()).stop_at <= boot_time;
             let is_due = is_expired && running.is_guarded() && running.is_launched() && !running.is_stopping();
             if is_due {
                 tracing::warn!(%attempt, "stopped because the lease expired");
@@ -130,7 +107,7 @@ mod tests {
     }
 
     fn inherited(deadlines: Deadlines, boot_time: Duration, monotonic: Duration) -> Lease {
-        Lease::inherited(deadlines, BTreeMap::new(), Suspension::since(boot_time, monotonic))
+        Lease::inherited(deadlines, Suspension::since(boot_time, monotonic))
     }
 
     #[test]
@@ -140,8 +117,11 @@ mod tests {
         lease.renew(ms(1_000), ms(10_000), ms(2_000));
         let last = 1_000 + 10_000 - 2_000 - 100;
         assert!(lease.holds(ms(last - 1)) && !lease.holds(ms(last)));
-        assert_eq!((lease.next_stop_in(ms(1_000)), lease.kill_grace), (Some(ms(last - 1_000)), ms(2_000)));
-        assert_eq!(lease.next_stop_in(ms(last)), None);
+        assert_eq!(
+            (lease.next_stop_in(&AttemptTable::default(), ms(1_000)), lease.kill_grace),
+            (Some(ms(last - 1_000)), ms(2_000))
+        );
+        assert_eq!(lease.next_stop_in(&AttemptTable::default(), ms(last)), None);
     }
 
     #[test]

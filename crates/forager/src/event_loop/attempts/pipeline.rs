@@ -6,26 +6,18 @@
 use std::time::Duration;
 
 use antfarm_model::{EffectClass, ProtocolLevel};
-use antfarm_protocol::{Assign, AttemptRef, NeedsSlot};
+use antfarm_protocol::AttemptRef;
+use antfarm_protocol::session::{Acceptance, Assignment, Ending};
 use antfarm_storage::StorageError;
 
 use super::Attempts;
 use crate::event_loop::cluster::Cluster;
 use crate::event_loop::table::{AttemptState, Running};
-use crate::report::Report;
 
 /// The wait counts towards an attempt's timeout and deadline, which must therefore be this many times as long.
 const TIME_LIMIT_FACTOR: u32 = 100;
 
 impl Attempts {
-    /// Handles `task.needs_slot`.
-    pub(in crate::event_loop) fn require_slots(&mut self, NeedsSlot { attempts, has_rate }: NeedsSlot) {
-        for attempt in attempts {
-            let record = self.announced.entry(attempt, |it| self.table.is_open(it));
-            (record.needs_slot, record.has_rate) = (true, has_rate);
-        }
-    }
-
     /// Starts the oldest queued attempts beyond the slots. Call `fill_slots` first.
     pub(in crate::event_loop) fn fill_pipeline(&mut self, cluster: &mut Cluster) -> Result<(), StorageError> {
         let Some(prefetcher) = self.prefetcher.as_ref().filter(|it| it.pipeline_depth() > 0) else { return Ok(()) };
@@ -57,27 +49,27 @@ impl Attempts {
     /// The keeper sees neither built-in tools nor transfers.
     fn keeper_knows_free_slots(&self) -> bool {
         let is_in_keeper = |running: &Running| {
-            running.is_program() || running.assign.as_ref().is_some_and(|it| self.tools.is_program(&it.work))
+            running.is_program() || running.assign.as_ref().is_some_and(|it| self.tools.is_program(&it.task))
         };
         !self.table.may_have_transfers()
             && self.table.running().all(|(_, running)| running.outputs.is_none() && is_in_keeper(running))
     }
 
     /// Only a first attempt waits there, so that this costs an instance at most one loss towards the poison limit.
-    fn may_wait_in_keeper(&self, assign: &Assign, longest_wait: Duration) -> bool {
-        let Assign { attempt, work, .. } = assign;
-        let time_limit = Duration::from_millis(work.timeout_ms.min(assign.deadline_ms.unwrap_or(u64::MAX)));
+    fn may_wait_in_keeper(&self, assign: &Assignment, longest_wait: Duration) -> bool {
+        let Assignment { attempt, task, .. } = assign;
+        let time_limit = Duration::from_millis(task.timeout_ms.min(assign.deadline_ms.unwrap_or(u64::MAX)));
         assign.attempt_number == 1
-            && work.effects != EffectClass::Irrevocable
+            && task.effects != EffectClass::Irrevocable
             && time_limit >= TIME_LIMIT_FACTOR * longest_wait
-            && self.tools.is_program(work)
-            && !self.config.class_slots.contains_key(&work.class)
-            && !self.announced.needs_slot(attempt)
+            && self.tools.is_program(task)
+            && !self.config.class_slots.contains_key(&task.class)
+            && task.options.accept == Acceptance::Early
             && self.allocations.find(attempt).is_none()
             && self
-                .announced
-                .files(attempt)
-                .is_none_or(|files| self.tools.is_persistent(work) && self.files.are_ready_for_worker(files))
+                .tools
+                .files_of(task)
+                .is_none_or(|files| self.tools.is_persistent(task) && self.files.are_ready_for_worker(files))
     }
 
     /// Returns an attempt that got no slot to the leader.
@@ -93,6 +85,6 @@ impl Attempts {
         if self.table.find(&attempt).is_some_and(|running| running.assign.is_some()) {
             self.calls.take_back(attempt.graph, attempt.node, attempt.index);
         }
-        self.close_unstarted(Report::returned(attempt), cluster)
+        self.close_unstarted(attempt, Ending::Returned, cluster)
     }
 }

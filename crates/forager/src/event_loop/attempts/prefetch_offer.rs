@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use antfarm_protocol::{Assign, AttemptRef, Extension};
+use antfarm_protocol::AttemptRef;
+use antfarm_protocol::session::Assignment;
 use antfarm_storage::StorageError;
 
 use super::Attempts;
@@ -19,7 +20,7 @@ impl Attempts {
             prefetcher.pause(self.now);
         }
         prefetcher.update(self.now);
-        prefetcher.send_offer(|offer| cluster.sessions().try_send_to_leader(Extension::Prefetch(offer)));
+        prefetcher.send_offer(|offer| cluster.sessions().try_send_to_leader(offer));
         if is_overdue {
             let overdue: Vec<AttemptRef> = self.waiting_for_slots().map(|(assign, _)| assign.attempt).collect();
             tracing::info!(attempts = overdue.len(), "returning prefetched attempts that found no free slot in time");
@@ -32,9 +33,9 @@ impl Attempts {
         self.prefetcher.iter_mut().for_each(Prefetcher::resend_offer);
     }
 
-    pub(super) fn record_run_time(&mut self, assign: &Assign, took: Duration, is_success: bool) {
+    pub(super) fn record_run_time(&mut self, assign: &Assignment, took: Duration, is_success: bool) {
         if let Some(prefetcher) = &mut self.prefetcher {
-            prefetcher.ended(assign.attempt, &assign.work.tool, took, is_success);
+            prefetcher.ended(assign.attempt, &assign.task.tool, took, is_success);
         }
     }
 
@@ -43,7 +44,7 @@ impl Attempts {
         Some(self.prefetcher.as_ref()?.longest_wait() + self.waiting_for_slots().next()?.1)
     }
 
-    fn waiting_for_slots(&self) -> impl Iterator<Item = (&Assign, Duration)> {
-        self.table.unstarted().filter(|(assign, _)| !self.has_slot(assign.work.class))
+    fn waiting_for_slots(&self) -> impl Iterator<Item = (&Assignment, Duration)> {
+        self.table.unstarted().filter(|(assign, _)| !self.has_slot(assign.task.class))
     }
 }

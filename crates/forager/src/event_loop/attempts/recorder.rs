@@ -3,14 +3,13 @@
 use std::time::Duration;
 
 use antfarm_model::EffectClass;
-use antfarm_protocol::{Assign, Work};
+use antfarm_protocol::session::{Assignment, AttemptEnd, Task};
 use antfarm_storage::StorageError;
 
 use crate::event_loop::cluster::Identity;
 use crate::event_loop::table::AttemptTable;
 use crate::history::History;
 use crate::journal::{Journal, Record, Registration};
-use crate::report::Report;
 
 /// The journal's reserve for registrations, confirmations and the ends of attempts that never start.
 const BASE_RESERVE_BYTES: u64 = 1 << 20;
@@ -49,8 +48,8 @@ impl Recorder {
 
     /// Records an attempt's start. It is synced for guarded and irrevocable attempts, which must not run twice
     /// unnoticed even after a power cut.
-    pub(super) fn started(&mut self, assign: &Assign, mark: u64, wall_ms: u64) -> Result<(), StorageError> {
-        let Work { class, effects, .. } = *assign.work;
+    pub(super) fn started(&mut self, assign: &Assignment, mark: u64, wall_ms: u64) -> Result<(), StorageError> {
+        let Task { class, effects, .. } = *assign.task;
         self.history.started(assign, wall_ms);
         let record = Record::Started { attempt: assign.attempt, mark, class, effects };
         match effects {
@@ -60,7 +59,12 @@ impl Recorder {
     }
 
     /// Records an attempt's outcome. It is not synced for a pure attempt, which can run again after a power cut.
-    pub(super) fn ended(&mut self, report: &Report, effects: EffectClass, wall_ms: u64) -> Result<(), StorageError> {
+    pub(super) fn ended(
+        &mut self,
+        report: &AttemptEnd,
+        effects: EffectClass,
+        wall_ms: u64,
+    ) -> Result<(), StorageError> {
         if effects == EffectClass::Pure {
             self.journal.append_report(report.clone())?;
         } else {

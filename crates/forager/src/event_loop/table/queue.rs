@@ -7,7 +7,8 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use antfarm_model::{Fence, GraphNo, NodeNo};
-use antfarm_protocol::{Assign, AttemptRef};
+use antfarm_protocol::AttemptRef;
+use antfarm_protocol::session::Assignment;
 
 /// How many queued attempts of one graph may have overtaken others.
 const MAX_OVERTAKING: usize = 16;
@@ -15,7 +16,7 @@ const MAX_OVERTAKING: usize = 16;
 #[derive(Default)]
 pub(super) struct Queue {
     /// The queued attempts by place, each with its monotonic arrival time. Those that have overtaken have odd places.
-    waiting: BTreeMap<u64, (Assign, Duration)>,
+    waiting: BTreeMap<u64, (Assignment, Duration)>,
     places: BTreeMap<AttemptRef, u64>,
     /// The even place of the latest arrival.
     back: u64,
@@ -26,7 +27,7 @@ pub(super) struct Queue {
 impl Queue {
     /// Queues an attempt, and returns whether it is new. An attempt that is assigned again keeps its place in the
     /// queue. One that is not prefetched neither overtakes nor is overtaken.
-    pub(super) fn insert(&mut self, assign: Assign, now: Duration, is_prefetched: bool) -> bool {
+    pub(super) fn insert(&mut self, assign: Assignment, now: Duration, is_prefetched: bool) -> bool {
         let known = self.places.get(&assign.attempt).copied();
         let place = known.unwrap_or_else(|| self.next_place(assign.attempt.graph, is_prefetched));
         self.places.insert(assign.attempt, place);
@@ -54,7 +55,7 @@ impl Queue {
         own.all(|((_, place), count)| place % 2 == 1 && count < MAX_OVERTAKING)
     }
 
-    pub(super) fn remove(&mut self, attempt: &AttemptRef) -> Option<Assign> {
+    pub(super) fn remove(&mut self, attempt: &AttemptRef) -> Option<Assignment> {
         self.waiting.remove(&self.places.remove(attempt)?).map(|(assign, _)| assign)
     }
 
@@ -66,7 +67,7 @@ impl Queue {
         self.waiting.len()
     }
 
-    pub(super) fn iter(&self) -> impl Iterator<Item = (&Assign, Duration)> {
+    pub(super) fn iter(&self) -> impl Iterator<Item = (&Assignment, Duration)> {
         self.waiting.values().map(|(assign, since)| (assign, *since))
     }
 }

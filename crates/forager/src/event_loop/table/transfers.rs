@@ -2,14 +2,15 @@
 
 use std::time::Duration;
 
-use antfarm_protocol::{Assign, AttemptRef};
+use antfarm_protocol::AttemptRef;
+use antfarm_protocol::session::{Assignment, AttemptEnd};
 
 use super::AttemptTable;
-use crate::files::{ProgramSuccess, Transfer, WantedOutputs};
+use crate::files::{Transfer, WantedOutputs};
 
 /// An unstarted attempt that holds a slot while its private directory is filled.
 pub(in crate::event_loop) struct Staged {
-    pub(in crate::event_loop) assign: Assign,
+    pub(in crate::event_loop) assign: Assignment,
     /// When `assign` took the slot or was replaced, on the monotonic clock.
     pub(in crate::event_loop) since: Duration,
     pub(in crate::event_loop) outputs: Option<Box<WantedOutputs>>,
@@ -19,14 +20,14 @@ pub(in crate::event_loop) struct Staged {
 
 /// The last phase of a running attempt with outputs.
 pub(in crate::event_loop) struct Upload {
-    pub(in crate::event_loop) success: ProgramSuccess,
+    pub(in crate::event_loop) success: AttemptEnd,
     pub(in crate::event_loop) transfer: Transfer,
 }
 
 impl AttemptTable {
     /// Takes a slot for an attempt that does not start yet.
     pub(in crate::event_loop) fn add_staged(&mut self, staged: Staged) {
-        self.taken[staged.assign.work.class.index()] += 1;
+        self.taken[staged.assign.task.class.index()] += 1;
         let before = self.staged.insert(staged.assign.attempt, staged);
         assert!(before.is_none(), "an attempt is staged once");
     }
@@ -34,7 +35,7 @@ impl AttemptTable {
     /// Frees the attempt's slot. Dropping the value cancels its download.
     pub(in crate::event_loop) fn remove_staged(&mut self, attempt: &AttemptRef) -> Option<Staged> {
         let staged = self.staged.remove(attempt)?;
-        self.taken[staged.assign.work.class.index()] -= 1;
+        self.taken[staged.assign.task.class.index()] -= 1;
         Some(staged)
     }
 
@@ -44,7 +45,7 @@ impl AttemptTable {
     }
 
     /// The staged attempts whose private directory is ready.
-    pub(in crate::event_loop) fn downloaded(&self) -> impl Iterator<Item = &Assign> {
+    pub(in crate::event_loop) fn downloaded(&self) -> impl Iterator<Item = &Assignment> {
         self.staged.values().filter(|staged| staged.download.is_none()).map(|staged| &staged.assign)
     }
 

@@ -3,7 +3,8 @@
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use antfarm_protocol::{FailureKind, Outcome};
+use antfarm_protocol::FailureKind;
+use antfarm_protocol::session::Ending;
 use antfarm_storage::{Disk, DiskLock, StorageError};
 use memchr::memmem::Finder;
 use memchr::{memchr, memrchr};
@@ -52,8 +53,8 @@ struct FencedLine<'a> {
 }
 
 /// Appends a start line, sleeps, and appends an end line. The error is the outcome of the failed attempt.
-pub(super) async fn append(job: &Job, context: &Context) -> Result<(), Outcome> {
-    let args: Args = read(&job.assign.work.args)?;
+pub(super) async fn append(job: &Job, context: &Context) -> Result<(), Ending> {
+    let args: Args = read(job.assign.task.command.args())?;
     if !args.path.is_absolute() {
         let message = format!("`path` must be absolute, but is {}", args.path.display());
         return Err(failed(FailureKind::NotStarted, message));
@@ -91,7 +92,7 @@ async fn write(
     args: &Args,
     io_failure: FailureKind,
     line: impl FnOnce() -> Vec<u8>,
-) -> Result<(), Outcome> {
+) -> Result<(), Ending> {
     let to_outcome = |error: StorageError| {
         let kind = if matches!(error, StorageError::Locked { .. }) { FailureKind::Temporary } else { io_failure };
         failed(kind, error.to_string())
@@ -124,15 +125,15 @@ async fn lock(disk: &dyn Disk, path: &Path) -> Result<Box<dyn DiskLock>, Storage
 /// The instance's highest fence in the ledger, if it exceeds the job's own. Malformed lines are ignored.
 fn higher_fence(ledger: &[u8], job: &Job) -> Option<u64> {
     let assign = &job.assign;
-    let (graph, index) = (format!("\"{}\"", assign.work.graph_id), assign.attempt.index.to_string());
+    let (graph, index) = (format!("\"{}\"", assign.task.graph_id), assign.attempt.index.to_string());
     // All other writers wait for this search, so it skips the lines of other graphs. Only an escape can hide an id.
     let lines = lines_containing(ledger, &graph).chain(lines_containing(ledger, "\\"));
     let index = Finder::new(&index);
     let lines = lines.filter(|line| index.find(line).is_some());
     let written = lines.filter_map(|line| serde_json::from_slice::<FencedLine<'_>>(line).ok());
     let same = written.filter(|line| {
-        line.graph == assign.work.graph_id.as_str()
-            && line.node == assign.work.node_id.as_str()
+        line.graph == assign.task.graph_id.as_str()
+            && line.node == assign.task.node_id.as_str()
             && line.index == assign.attempt.index
     });
     same.map(|line| line.fence).filter(|fence| *fence > assign.attempt.fence.0).max()
@@ -155,8 +156,8 @@ fn encode_line(job: &Job, context: &Context, event: &'static str) -> Vec<u8> {
     let assign = &job.assign;
     let line = Line {
         event,
-        graph: assign.work.graph_id.as_str(),
-        node: assign.work.node_id.as_str(),
+        graph: assign.task.graph_id.as_str(),
+        node: assign.task.node_id.as_str(),
         index: assign.attempt.index,
         attempt: assign.attempt_number,
         fence: assign.attempt.fence.0,

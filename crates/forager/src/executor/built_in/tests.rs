@@ -5,7 +5,8 @@
 use std::path::Path;
 
 use antfarm_env::{Env, SystemEnvironment};
-use antfarm_protocol::{FailureKind, Outcome};
+use antfarm_protocol::FailureKind;
+use antfarm_protocol::session::{Ending, Failure};
 use antfarm_storage::{Disk, MemoryDisk};
 use serde_json::{Value, json};
 
@@ -18,12 +19,12 @@ fn tool(name: &str) -> Tool {
 }
 
 fn result(text: &str) -> End {
-    End::Finished(Outcome::Succeeded { result: JsonText::new(text).expect("JSON") })
+    End::Finished(Ending::success(JsonText::new(text).expect("JSON")))
 }
 
 fn failure(end: End) -> (FailureKind, String) {
     match end {
-        End::Finished(Outcome::Failed { kind, message }) => (kind, message.to_string()),
+        End::Finished(Ending::Failed(Failure { kind, message, .. })) => (kind, message.to_string()),
         other => panic!("it did not fail: {other:?}"),
     }
 }

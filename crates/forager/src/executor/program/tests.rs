@@ -11,7 +11,8 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use antfarm_protocol::{FailureKind, JsonText, Outcome};
+use antfarm_protocol::session::{Ending, Failure};
+use antfarm_protocol::{FailureKind, JsonText};
 use tempfile::TempDir;
 
 use super::*;
@@ -60,14 +61,14 @@ fn configured(command: Vec<String>, options: ProgramOptions) -> Tool {
 
 async fn failure(text: &str) -> (FailureKind, String) {
     match Script::new(text).end("null").await {
-        End::Finished(Outcome::Failed { kind, message }) => (kind, message.to_string()),
+        End::Finished(Ending::Failed(Failure { kind, message, .. })) => (kind, message.to_string()),
         other => panic!("it did not fail: {other:?}"),
     }
 }
 
 async fn success(text: &str, args: &str) -> String {
     match Script::new(text).end(args).await {
-        End::Finished(Outcome::Succeeded { result }) => result.as_str().to_owned(),
+        End::Finished(Ending::Succeeded { result, .. }) => result.as_str().to_owned(),
         other => panic!("it did not succeed: {other:?}"),
     }
 }
@@ -130,7 +131,9 @@ async fn a_program_that_cannot_start_fails_with_the_cause() {
     for (program, expected) in [("t", "is not executable"), ("u", "does not exist"), (".", "is not executable")] {
         let command = vec![script.path(program).display().to_string()];
         let end = script.harness.end(configured(command, ProgramOptions::default()), assign(1, "null")).await;
-        let End::Finished(Outcome::Failed { kind: FailureKind::NotStarted, message }) = end else { panic!("{end:?}") };
+        let End::Finished(Ending::Failed(Failure { kind: FailureKind::NotStarted, message, .. })) = end else {
+            panic!("{end:?}")
+        };
         assert!(message.contains(expected), "{message}");
     }
 }
@@ -141,7 +144,7 @@ async fn the_log_keeps_the_end_of_a_programs_standard_error() {
     let (end, log) = script.start("null").end().await;
     assert_eq!(log.len(), 64 << 10);
     assert!(log.ends_with("eethe-end"));
-    let End::Finished(Outcome::Failed { message, .. }) = end else { panic!("{end:?}") };
+    let End::Finished(Ending::Failed(Failure { message, .. })) = end else { panic!("{end:?}") };
     assert!(message.len() < 4_200 && message.ends_with("eethe-end"), "{message}");
 }
 
@@ -164,7 +167,7 @@ async fn cancelled_program_that_exits_cleanly_keeps_its_result() {
     let running = script.start("null");
     pid_in(&script.path("ready")).await;
     let result = JsonText::new("\"saved\"").expect("JSON");
-    let own = Some(Outcome::Succeeded { result });
+    let own = Some(Ending::success(result));
     assert_eq!(running.stop(Duration::from_mins(1)).await, End::Stopped { cause: StopCause::Cancelled, own });
 }
 
@@ -177,6 +180,6 @@ async fn no_process_that_a_program_started_outlives_the_program() {
     let (child, other) = (script.path("child"), script.path("other"));
     let (harness, tool) = (&script.harness, script.tool());
     let end = harness.end(tool, assign(77, "null")).await;
-    assert_eq!(end, End::Finished(Outcome::Succeeded { result: JsonText::new("1").expect("JSON") }));
+    assert_eq!(end, End::Finished(Ending::success(JsonText::new("1").expect("JSON"))));
     assert!(!is_running(pid_in(&child).await) && !is_running(pid_in(&other).await));
 }

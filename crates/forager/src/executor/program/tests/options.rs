@@ -14,8 +14,10 @@ async fn finish(dir: &Script, tool: Tool, args: &str) -> (String, String) {
     static FENCE: std::sync::atomic::AtomicU64 = std::sync::atomic::AtomicU64::new(1);
     let fence = FENCE.fetch_add(1, std::sync::atomic::Ordering::Relaxed);
     match dir.harness.start(tool, assign(fence, args)).end().await {
-        (End::Finished(Outcome::Succeeded { result }), log) => (result.as_str().to_owned(), log),
-        (End::Finished(Outcome::Failed { message, .. }), log) => (format!("failed: {message}"), log),
+        (End::Finished(Ending::Succeeded { result, .. }), log) => (result.as_str().to_owned(), log),
+        (End::Finished(Ending::Failed(Failure { message, permanent, .. })), log) => {
+            (format!("failed: {}{message}", if permanent { "permanent failure: " } else { "" }), log)
+        }
         other => panic!("{other:?}"),
     }
 }
@@ -171,10 +173,10 @@ async fn a_name_is_searched_on_the_programs_path_and_its_variables_do_not_reach_
         configured(vec!["tool".into(), "4".into()], options)
     };
     let cases = [
-        (tool(&["missing", "t", "denied", "found"]), "result: 42 "),
+        (tool(&["missing", "t", "denied", "found"]), "result: 42,"),
         (tool(&["denied", "missing"]), "is not executable"),
         (tool(&["missing"]), "does not exist"),
-        (script.tool(), "result: 0 "),
+        (script.tool(), "result: 0,"),
     ];
     for (fence, (tool, expected)) in (1..).zip(cases) {
         let end = format!("{:?}", script.harness.end(tool, assign(fence, "null")).await);
@@ -195,7 +197,10 @@ async fn a_run_command_that_is_killed_below_its_shell_ends_by_a_signal() {
     ];
     for (fence, (tool, args, expected)) in (1..).zip(cases) {
         let end = script.harness.end(tool, assign(fence, args)).await;
-        assert!(matches!(end, End::Finished(Outcome::Failed { kind, .. }) if kind == expected), "{args}: {end:?}");
+        assert!(
+            matches!(end, End::Finished(Ending::Failed(Failure { kind, .. })) if kind == expected),
+            "{args}: {end:?}"
+        );
     }
     script.harness.shut_down().await;
 }

@@ -1,4 +1,4 @@
-//! Stores a program's usage as records that have no effect on version 0.1.1.
+//! Stores a program's usage as records that 0.2.0 reads as one, and that have no effect on earlier releases.
 //!
 //! Every program has a usage, so a new variant would prevent nearly every rollback. A usage is instead a `Started`
 //! record with a reserved mark, and a `Process` record for each number. For 0.1.1 they open the attempt, and its end,

@@ -1,30 +1,24 @@
 //! Reassembles arguments that arrive in parts, and puts them into the assignments that refer to them.
 
-use std::collections::BTreeMap;
-use std::sync::Arc;
+use crate::session::{Command, Task};
+use crate::{ArgsPart, JsonText};
 
-use antfarm_protocol::{ArgsPart, AttemptRef, JsonText, MAX_MESSAGES, QueenMessage};
-
-/// The large `args` that a session has received in parts, and the upcoming assignments that use them.
+/// The large `args` that a session has received in parts.
 #[derive(Default)]
 pub(super) struct LargeArguments {
     partial: String,
     complete: Option<JsonText>,
-    /// For each attempt, how many of its upcoming assignments refer to the transferred arguments.
-    expected: BTreeMap<AttemptRef, usize>,
 }
 
 /// A queen's violation of the protocol for transferring large arguments.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
-pub(super) enum TransferError {
+pub enum TransferError {
     #[error("a part of large arguments is out of order")]
     OutOfOrder,
     #[error("large arguments are not valid JSON")]
     NotJson,
     #[error("an assignment refers to arguments that were not sent")]
     NotSent,
-    #[error("too many assignments were announced and not sent")]
-    TooManyExpected,
 }
 
 impl LargeArguments {
@@ -42,21 +36,10 @@ impl LargeArguments {
         Ok(())
     }
 
-    pub(super) fn expect(&mut self, attempt: AttemptRef) -> Result<(), TransferError> {
-        *self.expected.entry(attempt).or_default() += 1;
-        if self.expected.len() > MAX_MESSAGES { Err(TransferError::TooManyExpected) } else { Ok(()) }
-    }
-
-    /// Puts the transferred arguments into the assignments that refer to them. All attempts share one copy of the text.
-    pub(super) fn fill_in(&mut self, messages: &mut [QueenMessage]) -> Result<(), TransferError> {
-        for message in messages {
-            if let QueenMessage::Assign(assign) = message
-                && let Some(count) = self.expected.remove(&assign.attempt)
-            {
-                self.expected.extend((count > 1).then(|| (assign.attempt, count - 1)));
-                Arc::make_mut(&mut assign.work).args = self.complete.clone().ok_or(TransferError::NotSent)?;
-            }
-        }
+    /// Puts the transferred arguments into a task that refers to them. All attempts share one copy of the text.
+    pub(super) fn fill_in(&self, task: &mut Task) -> Result<(), TransferError> {
+        task.command = Command::new(&task.tool, self.complete.clone().ok_or(TransferError::NotSent)?);
+        task.options.transferred_args = false;
         Ok(())
     }
 }

@@ -42,12 +42,6 @@ export function words(code: string): string {
   return code.replaceAll("_", " ");
 }
 
-/** A failure's cause and the last line of its output, which usually has the error. */
-export function gist(reason: string): string {
-  const lines = reason.trim().split("\n");
-  return lines.length === 1 ? reason : `${lines[0]?.split(": ")[0] ?? ""}: … ${lines.at(-1) ?? ""}`;
-}
-
 /** A long node id without the namespaces before its last dot. */
 export function shortName(id: string): string {
   return id.length > 20 ? id.replace(/^.*\.(?=[A-Za-z].{3})/, "") : id;

@@ -7,7 +7,7 @@ import type { Schemas } from "./api/types";
 import { Empty, Loaded } from "./components/feedback";
 import { Pager, Table } from "./components/layout";
 import { Badge } from "./components/state";
-import { count, gist, plural, time } from "./format";
+import { count, plural, time } from "./format";
 import { Answer } from "./node/approval";
 import { link, linkWith, route } from "./router";
 
@@ -76,7 +76,7 @@ function Row({ of }: { of: Schemas["Pending"] }): JSX.Element {
       <td>
         <Badge state={kind} as="warn" />
       </td>
-      <td class="prose">{kind === "approval" ? prompt : gist(prompt)}</td>
+      <td class="prose">{prompt}</td>
       <td class="number">{deadline ? time(deadline) : "–"}</td>
       <td class="number">{kind === "approval" ? <Answer to={of} /> : <a href={panel}>Review the attempt</a>}</td>
     </tr>

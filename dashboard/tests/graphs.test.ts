@@ -11,10 +11,13 @@ test("a submitted graph is watched while it runs, with its live log", async ({ p
 });
 
 test("a failure leads to its log, and a retry is marked on the timeline", async ({ page, cluster }) => {
-  await cluster.submit("etl", { load: { run: "[ -e fixed ] || { echo 'no such table' >&2; exit 3; }" } });
+  const run = "[ -e fixed ] || { echo 'no such table' >&2; exit 3; }";
+  await cluster.submit("etl", { load: { run, shell: "bash" } });
   await page.goto("#/graphs?state=failed");
   await page.getByRole("link", { name: "etl" }).click();
+  await expect(page.getByLabel("Summary")).toContainText(/load failed on \S+: exit code 3: no such table/);
   await page.getByLabel("Summary").getByRole("link", { name: "load" }).click();
+  await expect(page.getByLabel("Command")).toHaveText(run);
   await expect(page.getByLabel("Log")).toHaveText("no such table");
   await expectAccessible(page);
   cluster.write("fixed");

@@ -2,6 +2,7 @@
 
 mod approvals;
 mod cancel;
+mod causes;
 mod cost_classes;
 mod deadlines;
 mod decisions;

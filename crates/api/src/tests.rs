@@ -55,3 +55,11 @@ fn json_text_is_serialized_unchanged_and_invalid_text_is_an_error() {
     assert_eq!(write(text).as_deref(), Some(text));
     assert_eq!(write("{"), None);
 }
+
+#[test]
+fn a_cause_that_an_older_queen_omits_is_derived_from_the_reason() {
+    let cause = |json| serde_json::from_str::<Trouble>(json).expect("a view").cause();
+    assert_eq!(cause(r#"{"id":"a","state":"failed","reason":"exit code 1: a\nb"}"#).as_deref(), Some("exit code 1: b"));
+    assert_eq!(cause(r#"{"id":"a","state":"failed","reason":"a","cause":"newer"}"#).as_deref(), Some("newer"));
+    assert_eq!(cause(r#"{"id":"a","state":"expired","reason":null}"#), None);
+}

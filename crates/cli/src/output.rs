@@ -1,6 +1,5 @@
 //! Output that several commands share: progress, outcomes, hints and log excerpts.
 
-pub(crate) mod excerpt;
 pub(crate) mod hints;
 pub(crate) mod outcome;
 pub(crate) mod resources;

@@ -46,6 +46,8 @@ pub use compat::{graph, graph_from_tree, graph_with, graph_with_id, parse_ndjson
 pub use errors::MAX_FAULTS;
 pub use graph::{MAX_RETRIES, declared_files, expand, read_child, read_graph, read_graph_with_warnings};
 #[doc(hidden)]
+#[doc(hidden)]
+pub use graph::{arguments_as_written, command_as_written};
 pub use includes::{Includes, ReadFile};
 pub use json_string::json_string;
 pub use manifest::{BackoffDocument, ManifestDocument, disconnect_grace};

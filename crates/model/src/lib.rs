@@ -6,6 +6,7 @@
 mod archive;
 #[doc(hidden)]
 pub mod base_url;
+mod cause;
 mod compat;
 mod control;
 mod digest;
@@ -46,6 +47,7 @@ mod warnings;
 pub use antfarm_condition as condition;
 #[doc(hidden)]
 pub use archive::{BatchId, Series};
+pub use cause::{MAX_CAUSE_CHARS, failure_cause};
 pub use compat::{Graph, Node, Workflow};
 pub use control::{Constraints, Control, ForEach, Placeholder, Variable, When};
 pub use drill_id::{DrillId, InvalidDrillId};

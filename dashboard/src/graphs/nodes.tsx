@@ -7,7 +7,7 @@ import type { Schemas } from "../api/types";
 import { Empty, Loaded } from "../components/feedback";
 import { Pager, StateFilter, Table } from "../components/layout";
 import { Badge, describe, refine, shownState, STATES } from "../components/state";
-import { gist, words } from "../format";
+import { words } from "../format";
 import { nodeLink, route } from "../router";
 
 export function Nodes({ id, everyMs, revision }: { id: string; everyMs: number; revision: string }): JSX.Element {
@@ -52,10 +52,10 @@ export function Nodes({ id, everyMs, revision }: { id: string; everyMs: number; 
   );
 }
 
-function details({ instances, reason, forager, flow = {} }: Schemas["Node"]): string {
+function details({ instances, reason, cause = reason, forager, flow = {} }: Schemas["Node"]): string {
   const { approval, condition, description, optional, tolerated } = flow;
   if (instances) return describe(refine(instances, { tolerated: tolerated ?? optional }));
-  if (reason) return gist(reason);
+  if (cause) return cause;
   if (condition?.verdict === false) return `its condition is false: ${condition.expression}`;
   if (approval?.answer) return `${approval.answer.approved ? "approved" : "rejected"} by ${approval.answer.by}`;
   return forager ? `on ${forager}` : (approval?.prompt ?? description ?? "");

@@ -4,11 +4,11 @@ import type { JSX } from "preact";
 import type { Schemas } from "../api/types";
 import { Message } from "../components/feedback";
 import { tone } from "../components/state";
-import { gist, words } from "../format";
+import { words } from "../format";
 import { nodeLink } from "../router";
 
 export function Trouble({
-  of: { id, state, reason },
+  of: { id, state, reason, cause = reason, forager },
   isTolerated = false,
 }: {
   of: Schemas["TroubleView"];
@@ -18,7 +18,8 @@ export function Trouble({
     <p class={`callout clipped ${tone(isTolerated ? "tolerated" : state)}`}>
       <a href={nodeLink(id)}>{id}</a> {words(state)}
       {isTolerated && " (tolerated)"}
-      {reason && <Message text={`: ${gist(reason)}`} />}
+      {forager && ` on ${forager}`}
+      {cause && <Message text={`: ${cause}`} />}
     </p>
   );
 }

@@ -87,6 +87,14 @@ export function NodePanel({
                 <Json value={node.result} label="Result" />
               </>
             )}
+            {node.command != null && (
+              <>
+                <h3>Command for {node.shell}</h3>
+                <pre role="group" aria-label="Command" tabIndex={0}>
+                  {node.command}
+                </pre>
+              </>
+            )}
             {!node.flow?.approval && <Arguments node={node} />}
             {node.resources && <NodeResources of={node.resources} />}
             <Definition node={node} />

@@ -1,5 +1,6 @@
 """Graphs of tasks on a cluster."""
 
+import re
 from datetime import datetime, timedelta, timezone
 
 import pytest
@@ -130,6 +131,10 @@ def test_a_failure_shows_the_traceback_and_keeps_other_results():
     ) as raised:
         graph.run()
     assert str(raised.value).count("Traceback") == str(raised.value).count("dividing") == 1
+    assert re.fullmatch(
+        r".*/divide\[1\] failed: TypeError: [^:]*: 'str' and 'int' \(on forager \S+\)",
+        str(raised.value).splitlines()[0],
+    )
     run = raised.value.run
     assert (raised.value.node, run.result([quotients[0], alert])) == ("divide[1]", [0.5, "divide[1]"])
     with pytest.raises(RunFailed, match="TypeError"):

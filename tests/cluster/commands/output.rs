@@ -36,8 +36,9 @@ fn a_closed_stdout_pipe_neither_aborts_a_command_nor_changes_its_exit_status() {
 
 #[test]
 fn control_characters_from_tools_are_escaped_in_summaries_but_not_in_raw_output() {
-    const OUTPUT: &str = "\x1b[2J\u{9b}\u{202e}\r.\nforged\n";
-    let script = r"printf '\033[2J\302\233\342\200\256\r.\nforged\n' >&2; exit 1";
+    // The label makes the first line the failure's cause, which every summary shows.
+    const OUTPUT: &str = "\x1b[2J\x1bc\u{9b}\u{202e} ERROR\r.\nforged\n";
+    let script = r"printf '\033[2J\033c\302\233\342\200\256 ERROR\r.\nforged\n' >&2; exit 1";
     let cluster = Cluster::spec().foragers(1).script("t", script).start();
     cluster.put_tool("t", r#"{"cost_class": "io", "effects": "pure", "retries": 0}"#);
     cluster.submit(&single("g", "t", &json!(OUTPUT)));
@@ -47,7 +48,7 @@ fn control_characters_from_tools_are_escaped_in_summaries_but_not_in_raw_output(
     {
         let Finished { stdout, stderr, .. } = run(line);
         let text = stdout + &stderr;
-        assert!(text.contains(r"\u001b[2J\u009b\u202e"), "{line}: {text:?}");
+        assert!(text.contains(r"\u001bc\u009b\u202e"), "{line}: {text:?}");
         assert!(!text.contains(['\x1b', '\u{9b}', '\u{202e}', '\r']) && !text.contains("\nforged"), "{line}: {text:?}");
     }
     assert_eq!(run("node logs g/only").stdout, OUTPUT);

@@ -1,5 +1,6 @@
 //! Responses about attempts.
 
+use antfarm_model::failure_cause;
 use serde::{Deserialize, Serialize};
 
 use super::OutputsView;
@@ -29,6 +30,9 @@ pub struct Attempt {
     pub closed_at: Option<String>,
     /// Details of the outcome.
     pub message: Option<String>,
+    /// The cause in `message`, as one line of at most 500 characters. Queens before 0.3.0 omit it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cause: Option<String>,
     /// The decision that resolved an unknown outcome.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub decided: Option<DecidedView>,
@@ -38,6 +42,11 @@ pub struct Attempt {
 }
 
 impl Attempt {
+    /// The `cause` field, which is derived from `message` if an older queen omitted it.
+    pub fn cause(&self) -> Option<String> {
+        self.cause.clone().or_else(|| self.message.as_deref().map(failure_cause))
+    }
+
     /// Whether the attempt succeeded and a secret was masked in its result.
     pub fn is_masked(&self) -> bool {
         self.manner.as_deref() == Some("masked")

@@ -168,7 +168,7 @@ pub struct PendingView {
     pub id: String,
     /// The graph's current run.
     pub run: u32,
-    /// An approval's question, or the reason why a decision is needed.
+    /// An approval's question, or the cause of the unknown outcome that needs a decision.
     pub prompt: String,
     /// The names of the tokens that may answer an approval; omitted if any token with the role `submit` may.
     #[serde(default, skip_serializing_if = "is_default")]

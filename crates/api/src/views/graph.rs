@@ -1,5 +1,6 @@
 //! Responses about graphs.
 
+use antfarm_model::failure_cause;
 use serde::{Deserialize, Serialize};
 
 use super::{GraphFlowView, is_default};
@@ -211,9 +212,20 @@ pub struct Trouble {
     pub state: String,
     /// Why the instance has no result.
     pub reason: Option<String>,
+    /// The cause in `reason`, as one line of at most 500 characters. Queens before 0.3.0 omit it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cause: Option<String>,
+    /// The forager of the last attempt; omitted if the instance expired or had no attempt.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub forager: Option<String>,
 }
 
 impl Trouble {
+    /// The `cause` field, which is derived from `reason` if an older queen omitted it.
+    pub fn cause(&self) -> Option<String> {
+        self.cause.clone().or_else(|| self.reason.as_deref().map(failure_cause))
+    }
+
     /// The `state` field as an enum.
     pub fn state(&self) -> InstanceState {
         InstanceState::from_name(&self.state)

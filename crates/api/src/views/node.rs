@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use antfarm_model::failure_cause;
 use serde::{Deserialize, Serialize};
 
 use super::{CountsView, JsonText, NodeFlowView, NodeResources, OutputsView, is_default};
@@ -55,6 +56,15 @@ pub struct Node {
     pub pin: Option<String>,
     /// Why the instance has no result.
     pub reason: Option<String>,
+    /// The cause in `reason`, as one line of at most 500 characters. Queens before 0.3.0 omit it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cause: Option<String>,
+    /// The node's `run`, as its author wrote it; omitted in lists.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub command: Option<String>,
+    /// The shell that runs `command`: `sh` or `bash`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub shell: Option<String>,
     /// The first 100 dependencies; omitted in lists.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub needs: Option<Vec<String>>,
@@ -84,6 +94,11 @@ pub struct Node {
 }
 
 impl Node {
+    /// The `cause` field, which is derived from `reason` if an older queen omitted it.
+    pub fn cause(&self) -> Option<String> {
+        self.cause.clone().or_else(|| self.reason.as_deref().map(failure_cause))
+    }
+
     /// The `class` field as an enum.
     pub fn class(&self) -> CostClass {
         CostClass::from_name(&self.class)

@@ -5,7 +5,7 @@ use antfarm_model::WallTime;
 
 use crate::escape;
 use crate::exit::Exit;
-use crate::output::{excerpt, hints, words};
+use crate::output::{hints, words};
 
 /// Summarizes a finished graph, as in `nightly succeeded: 163 of 163 nodes succeeded, in 21.4 s`, with a further line
 /// for each problem. The text ends with a line break.
@@ -72,14 +72,14 @@ fn masking(MaskedResults { count, first }: &MaskedResults) -> String {
     format!("  masking changed the {results} of {}: a secret was replaced by ***\n", words::listed(first, *count))
 }
 
-/// Lists the first instances that failed, expired or need a decision, each with its reason, and those whose result
+/// Lists the first instances that failed, expired or need a decision, each with its cause, and those whose result
 /// was masked.
 pub(crate) fn problem_lines(graph @ Graph { flow, .. }: &Graph) -> String {
     let trouble = |trouble: &Trouble, note: &str| {
         let default_reason = if trouble.state == "expired" { "its deadline passed" } else { "no reason was recorded" };
-        let why = excerpt::of_failure(trouble.reason.as_deref().unwrap_or(default_reason), &graph.id, &trouble.id);
-        let why = why.replace('\n', "\n    ");
-        format!("  {} {}{note}: {why}\n", trouble.id, trouble.state)
+        let cause = trouble.cause().unwrap_or_else(|| default_reason.to_owned());
+        let forager = trouble.forager.as_ref().map(|name| format!(" (on forager {name})")).unwrap_or_default();
+        format!("  {} {}{note}: {cause}{forager}\n", trouble.id, trouble.state)
     };
     let all = graph.nodes.failed + graph.nodes.expired + graph.nodes.needs_decision;
     let listed = graph.troubles.len() + flow.tolerated_failures.len();

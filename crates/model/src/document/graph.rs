@@ -40,6 +40,7 @@ pub(super) use files::no_bundle;
 use node::Compiler;
 use reference::Resolver;
 use shell::Shell;
+pub use shell::{arguments_as_written, command_as_written};
 use sub_graph::Nesting;
 pub use sub_graph::read_child;
 

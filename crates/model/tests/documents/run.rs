@@ -1,6 +1,7 @@
 //! Tests of nodes that run a shell command with `run`.
 
-use antfarm_model::SHELL_TOOL;
+use antfarm_model::document::{ReadOptions, arguments_as_written, command_as_written, json_string, read_graph};
+use antfarm_model::{Limits, SHELL_TOOL};
 use expect_test::expect;
 
 use crate::{accept, check};
@@ -77,4 +78,31 @@ fn an_unknown_or_misplaced_shell_and_a_command_too_long_to_quote_are_refused() {
         4:23: nodes.b.shell: applies only to a node with run
         5:25: nodes.c.run: must have at most 131071 bytes when quoted for its shell, not 160161"#]],
     );
+}
+
+#[test]
+fn a_command_is_recovered_from_its_arguments_as_it_was_written() {
+    let args = |command: &str, fields: &str| {
+        let node = format!(r#"{{"run": {}, {fields}}}"#, json_string(command));
+        let text = format!(r#"{{"id": "g", "nodes": {{"a": {node}}}}}"#);
+        read_graph(text.as_bytes(), &Limits::default(), &ReadOptions::default()).expect("it is valid").nodes[0]
+            .args
+            .json
+            .to_string()
+    };
+    for command in ["ls", "'", "echo 'a b' | grep \"\\\"\n'\\''\té"] {
+        let (plain, wrapped) = (args(command, r#""shell": "sh""#), args(command, r#""shell": "bash""#));
+        assert_eq!(command_as_written(&plain), Some((command.to_owned(), "sh")));
+        assert_eq!(arguments_as_written(&plain), None);
+        assert_eq!(arguments_as_written(&wrapped), Some(plain.replace(",\"env\"", ",\"shell\":\"bash\",\"env\"")));
+        for args in [wrapped, args(command, r#""shell": "bash", "persistent": true"#)] {
+            assert_eq!(command_as_written(&args), Some((command.to_owned(), "bash")));
+        }
+    }
+    let wrapped = args("echo 'a b' and more", r#""shell": "bash""#);
+    let cut = &wrapped[..wrapped.find(" more").expect("it has the command")];
+    assert_eq!(arguments_as_written(cut).as_deref(), Some(r#"{"run":"echo 'a b' and"#));
+    let imitation = wrapped.replace(" more", "'; rm a; echo '");
+    assert_eq!(arguments_as_written(&imitation), None);
+    assert_eq!(command_as_written(&imitation).map(|(_, shell)| shell), Some("sh"));
 }

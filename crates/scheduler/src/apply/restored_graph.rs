@@ -89,7 +89,7 @@ impl Step<'_> {
     /// instances for every operator decision.
     fn has_valid_arguments(&mut self, id: InstanceId) -> bool {
         let record = self.state.graph(id.graph).filter(|it| self.is_restored(id.graph) && !it.lacks_list(id.node));
-        let rendered = record.map(|record| record.arguments_within(id.node, Some(id.index), self.state.args_limit()));
+        let rendered = record.map(|record| record.measured_arguments(id.node, Some(id.index), self.state.args_limit()));
         let Some(Ok(json)) = rendered else { return false };
         self.charge(json.len() / cost::BULK);
         self.note_arguments_size(id.graph, id.node, json.len());

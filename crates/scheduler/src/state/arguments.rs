@@ -1,11 +1,14 @@
 //! Builds an instance's arguments from the results of its dependencies, its `for_each` item and upstream failures.
 
+use std::borrow::Cow;
 use std::fmt::Write as _;
 use std::sync::LazyLock;
 
+use antfarm_model::document::json_string;
 use antfarm_model::pointer::{self, PointerIndex};
 use antfarm_model::{
-    Args, Control, ForEach, NodeNo, Placeholder, Reference, Referent, RenderError, Results, Variable, document, render,
+    Args, Control, ForEach, NodeNo, Placeholder, Reference, Referent, RenderError, Results, Variable, failure_cause,
+    render,
 };
 
 use super::graph::GraphRecord;
@@ -14,6 +17,18 @@ use super::shape::NodeSpec;
 /// Maximum characters per error in `$failures`, so that the whole list fits into an environment variable.
 const MAX_ERROR_CHARS: usize = 1_000;
 
+/// The message of an instance that expired.
+const EXPIRED: &str = "its deadline passed";
+
+/// A form of the entries of `$failures`.
+#[derive(Clone, Copy)]
+enum FailureForm {
+    /// The start of each message. Replicas must agree on the size of arguments, so `apply` measures this fixed form.
+    Measured,
+    /// The end of each message, and its cause.
+    Delivered,
+}
+
 impl GraphRecord {
     /// The arguments of an instance as JSON, with each reference replaced by its result. Without an `index`, every
     /// `$item` is null.
@@ -21,11 +36,43 @@ impl GraphRecord {
     /// # Errors
     /// A result is missing, a pointer matches nothing, or the arguments exceed `max_bytes`.
     pub fn arguments_within(&self, node: NodeNo, index: Option<u32>, max_bytes: usize) -> Result<String, RenderError> {
+        // Placement relies on the measured size, so the causes must not make the arguments too large for a forager.
+        let is_large = self.large_arguments.get(&node).is_some();
+        let room = if is_large { max_bytes } else { max_bytes.min(Self::MAX_ARGS_BYTES) };
+        let template = Template::new(self, node, self).filter(Template::has_failures);
+        let delivered = template.and_then(|it| it.render_as(FailureForm::Delivered, index, room).ok());
+        delivered.map_or_else(|| self.measured_arguments(node, index, max_bytes), Ok)
+    }
+
+    /// Like [`arguments_within`](Self::arguments_within), with `$failures` as `apply` measures it and as releases up to
+    /// 0.2.0 delivered it.
+    #[doc(hidden)]
+    pub fn measured_arguments(
+        &self,
+        node: NodeNo,
+        index: Option<u32>,
+        max_bytes: usize,
+    ) -> Result<String, RenderError> {
         let Some(spec) = self.shape.node(node) else { return Ok("null".into()) };
         match Template::new(self, node, self) {
             None => render(spec.json(), spec.references(), self, max_bytes),
             Some(template) => template.render(index, max_bytes),
         }
+    }
+
+    /// The message of an instance without a result. A parent stores only the start of the message that it quotes from
+    /// its sub-graph, so the whole one is read from there.
+    #[doc(hidden)]
+    pub fn failure_message(&self, node: NodeNo, index: u32) -> Option<Cow<'_, str>> {
+        let stored = self.instance(node, index)?.text.as_deref()?;
+        let whole = self.failure_below(node, index).and_then(|(node, index)| {
+            Some(format!(
+                "{} failed: {}",
+                self.instance_name(node, index),
+                self.instance(node, index)?.text.as_deref()?
+            ))
+        });
+        Some(whole.filter(|whole| whole.starts_with(stored)).map_or(Cow::Borrowed(stored), Cow::Owned))
     }
 
     /// The `for_each` item of an instance, as JSON.
@@ -42,18 +89,39 @@ impl GraphRecord {
     }
 
     /// The value of `$failures` for a node: its upstream failures, as JSON.
-    fn failures_before(&self, node: NodeNo) -> String {
+    fn failures_before(&self, node: NodeNo, form: FailureForm) -> String {
         let gate = self.gates.get(node.0 as usize);
         let mut json = String::from("[");
         for &(of, index) in gate.iter().flat_map(|gate| &gate.failures).filter(|(of, _)| *of != node) {
             let Some(instance) = self.shape.node(of).and(self.instance(of, index)) else { continue };
             let comma = if json.len() > 1 { "," } else { "" };
             let name = self.instance_name(of, index);
-            let error = instance.text.as_deref().unwrap_or("its deadline passed");
-            let error = document::json_string(&error.chars().take(MAX_ERROR_CHARS).collect::<String>());
-            let _ = write!(json, r#"{comma}{{"node":"{name}","state":"{}","error":{error}}}"#, instance.state);
+            let _ = write!(json, r#"{comma}{{"node":"{name}","state":"{}","error":"#, instance.state);
+            let _ = match form {
+                FailureForm::Measured => {
+                    let start = instance.text.as_deref().unwrap_or(EXPIRED).chars().take(MAX_ERROR_CHARS);
+                    write!(json, "{}}}", json_string(&start.collect::<String>()))
+                }
+                FailureForm::Delivered => {
+                    let message = self.failure_message(of, index).unwrap_or(Cow::Borrowed(EXPIRED));
+                    let (error, cause) = (shortened(&message), failure_cause(&message));
+                    write!(json, r#"{},"cause":{}}}"#, json_string(&error), json_string(&cause))
+                }
+            };
         }
         json + "]"
+    }
+}
+
+/// Cuts the middle out of a long message. Its start says how the program ended, and its end has the error.
+fn shortened(message: &str) -> String {
+    const START_CHARS: usize = 100;
+    match message.chars().count().saturating_sub(MAX_ERROR_CHARS) {
+        0 => message.to_owned(),
+        excess => {
+            let end = message.chars().skip(START_CHARS + 1 + excess);
+            message.chars().take(START_CHARS).chain(['…']).chain(end).collect()
+        }
     }
 }
 
@@ -75,10 +143,18 @@ impl<'a, R: Results> Template<'a, R> {
         Some(Self { record, node, spec: shape.node(node)?, control, results })
     }
 
+    /// Renders the arguments as `apply` measures them.
     pub(crate) fn render(&self, index: Option<u32>, limit: usize) -> Result<String, RenderError> {
+        self.render_as(FailureForm::Measured, index, limit)
+    }
+
+    fn has_failures(&self) -> bool {
+        self.control.placeholders.iter().any(|one| one.variable == Variable::Failures)
+    }
+
+    fn render_as(&self, form: FailureForm, index: Option<u32>, limit: usize) -> Result<String, RenderError> {
         let placeholders = &self.control.placeholders;
-        let has_failures = placeholders.iter().any(|one| one.variable == Variable::Failures);
-        let failures = if has_failures { self.record.failures_before(self.node) } else { String::new() };
+        let failures = if self.has_failures() { self.record.failures_before(self.node, form) } else { String::new() };
         // A conditional node gets `null` for a missing result. The template already holds `null` at each reference, so
         // skip the references whose result is missing.
         let exists = |reference: &Reference| !self.is_optional() || !self.lacks_result(reference);

@@ -91,6 +91,7 @@ AttemptState = Literal[
 
 class Attempt(TypedDict):
     assigned_at: str
+    cause: NotRequired[str | None]
     closed_at: NotRequired[str | None]
     decided: NotRequired[DecidedView | None]
     epoch: int
@@ -187,6 +188,8 @@ InstanceState = Literal[
 
 
 class TroubleView(TypedDict):
+    cause: NotRequired[str | None]
+    forager: NotRequired[str | None]
     id: str
     reason: NotRequired[str | None]
     state: InstanceState
@@ -260,7 +263,9 @@ Node = TypedDict(
     {
         "args": NotRequired[Any],
         "attempts": int,
+        "cause": NotRequired[str | None],
         "class": CostClass,
+        "command": NotRequired[str | None],
         "deadline": NotRequired[str | None],
         "effects": EffectClass,
         "failures": int,
@@ -282,6 +287,7 @@ Node = TypedDict(
         "resources": NotRequired[NodeResources],
         "result": NotRequired[Any],
         "retries": int,
+        "shell": NotRequired[str | None],
         "state": InstanceState,
         "timeout": str,
         "tool": str,

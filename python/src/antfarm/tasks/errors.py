@@ -34,7 +34,7 @@ class UnsupportedValue(GraphError, TypeError):
 
 
 class RunFailed(AntfarmError):
-    """A run did not succeed. `node` is the first instance that failed, and the message has its traceback."""
+    """A run did not succeed. `node` is the first instance that failed, and the message has its cause and its log."""
 
     def __init__(self, message: str, run: Run, node: str | None = None) -> None:
         super().__init__(message)

@@ -156,7 +156,7 @@ fn listing(nodes: &[Node]) -> String {
             or_dash(Some(&node.class).filter(|_| flow.approval.is_none() && flow.sub_graph.is_none())),
             if node.instances.is_some() { "-".to_owned() } else { node.attempts.to_string() },
             or_dash(node.forager.as_ref()),
-            table::shortened(&flow_reason(flow).or_else(|| node.reason.clone()).unwrap_or_default(), 80),
+            table::shortened(&flow_reason(flow).or_else(|| node.cause()).unwrap_or_default(), 80),
         ]);
     }
     table.render()

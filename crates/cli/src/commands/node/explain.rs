@@ -2,14 +2,14 @@
 
 use antfarm_client::Client;
 use antfarm_client::api::InstanceState;
-use antfarm_client::views::ExplanationView;
+use antfarm_client::views::{ExplanationView, Node};
 use clap::Args;
 
 use super::NodePath;
 use crate::console::Console;
 use crate::escape;
 use crate::exit::Exit;
-use crate::output::{excerpt, hints};
+use crate::output::hints;
 
 /// Explain why a node is in its state, and what would change it
 ///
@@ -24,29 +24,34 @@ pub(super) struct Explain {
 
 impl Explain {
     pub(super) async fn run(&self, client: &Client, console: &Console) -> anyhow::Result<Exit> {
-        let explanation = client.explain(&self.node.graph, &self.node.node).await?;
+        let NodePath { graph, node } = &self.node;
+        let explanation = client.explain(graph, node).await?;
+        let failed = if explanation.state() == InstanceState::Failed && !console.json() {
+            client.show_node(graph, &explanation.id).await.ok()
+        } else {
+            None
+        };
+        let logged = match failed {
+            Some(node) if has_log(client, graph, &node).await => Some(node),
+            Some(_) | None => None,
+        };
         let mut brief = explanation.clone();
-        if explanation.state() == InstanceState::Failed {
-            brief.explanation = excerpt::of_failure(&explanation.explanation, &self.node.graph, &explanation.id);
+        if let Some((reason, cause)) = logged.as_ref().and_then(|node| node.reason.as_ref().zip(node.cause())) {
+            brief.explanation = explanation.explanation.replacen(reason, &cause, 1);
         }
         console.result(&explanation, || text(&brief))?;
-        if explanation.state() == InstanceState::Failed
-            && brief == explanation
-            && !console.json()
-            && has_log(client, &self.node.graph, &explanation.id).await
-        {
-            console.hint(&format!("  its log: antfarm node logs {}", hints::path(&self.node.graph, &explanation.id)));
+        if logged.is_some() {
+            console.hint(&format!("  its log: antfarm node logs {}", hints::path(graph, &explanation.id)));
         }
         Ok(Exit::Done)
     }
 }
 
 /// Whether the instance, or the one that failed in its sub-graph, had an attempt.
-async fn has_log(client: &Client, graph: &str, node: &str) -> bool {
-    let Ok(report) = client.show_node(graph, node).await else { return false };
-    match report.flow.sub_graph.and_then(|it| it.failure) {
+async fn has_log(client: &Client, graph: &str, node: &Node) -> bool {
+    match node.flow.sub_graph.as_ref().and_then(|it| it.failure.as_ref()) {
         Some(failure) => client.show_node(graph, &failure.id).await.is_ok_and(|node| node.attempts > 0),
-        None => report.attempts > 0,
+        None => node.attempts > 0,
     }
 }
 

@@ -2,7 +2,8 @@
 
 use antfarm_client::Client;
 use antfarm_client::views::{AnswerView, Attempt, AttemptList, AttemptUsage, Node, NodeFlowView, OlderView};
-use antfarm_model::Resources;
+use antfarm_model::document::command_as_written;
+use antfarm_model::{Resources, SHELL_TOOL};
 use clap::Args;
 use serde::Serialize;
 
@@ -84,6 +85,12 @@ fn summary(node: &Node) -> String {
     rows.extend(resources.used.iter().flat_map(resources::usage_rows));
     rows.extend(flow_rows(flow));
     let mut optional = |name, value: Option<String>| rows.extend(value.map(|value| (name, value)));
+    // An older queen has the command only in the arguments.
+    let args = node.args.as_ref().filter(|_| node.command.is_none() && node.tool == SHELL_TOOL);
+    let (command, shell) = args.and_then(|args| command_as_written(args.as_str())).unzip();
+    optional("command", node.command.clone().or(command));
+    optional("shell", node.shell.as_deref().or(shell).map(str::to_owned));
+    optional("cause", node.cause().filter(|cause| Some(cause) != node.reason.as_ref()));
     optional("reason", node.reason.clone());
     optional("pin", node.pin.clone());
     optional("requires", words::labels(&node.requires));
@@ -142,13 +149,13 @@ fn listing(page: &AttemptList, usages: &[AttemptUsage]) -> String {
         ];
         let usage = usages.iter().find(|usage| usage.fence == attempt.fence);
         let used = [usage.map(|it| resources::seconds(it.cpu_ms)), usage.map(|it| words::bytes(it.peak_memory_bytes))];
-        let message =
-            attempt.message.as_deref().unwrap_or(if attempt.state == "returned" { "never started" } else { "" });
+        let message = attempt.cause().or_else(|| (attempt.state == "returned").then(|| "never started".to_owned()));
+        let message = message.unwrap_or_default();
         table.row(
             cells
                 .into_iter()
                 .chain(used.into_iter().take(measured.len()).map(or_dash))
-                .chain([shortened(message, 100)]),
+                .chain([shortened(&message, 100)]),
         );
     }
     let older =

@@ -117,18 +117,17 @@ class Run:
         if not troubles or report["state"] == "cancelled":
             return RunFailed(f"{self.id} ended as {report['state']}", self)
         first, *others = sorted(troubles, key=lambda trouble: trouble["state"] != "failed")
-        reason = first.get("reason") or ""
+        details = first.get("reason") or ""
+        cause = first.get("cause") or details.partition("\n")[0]  # Queens before 0.3.0 send no cause.
         # The reason has only a shortened end of the log, and serves if the log is out of reach.
         with suppress(AntfarmError):
-            if log := self.client.log(self.id, first["id"]).rstrip():
-                reason = with_log(reason, log)
+            details = shortened(self.client.log(self.id, first["id"]).rstrip()) or details
+        forager = f" (on forager {first['forager']})" if first.get("forager") else ""
         also = f" (see also {', '.join(other['id'] for other in others)})" if others else ""
-        return RunFailed(f"{self.id}/{first['id']} {first['state']}{also}: {reason}", self, first["id"])
+        headline = f"{self.id}/{first['id']} {first['state']}{also}: {cause}{forager}"
+        return RunFailed(headline if details in cause else f"{headline}\n{details}", self, first["id"])
 
 
-def with_log(reason: str, log: str) -> str:
-    """Replaces the part of the log that a reason has after a colon with a longer one."""
-    parts = reason.partition("\n")[0].split(": ")
-    kept = next((count for count in range(1, len(parts)) if ": ".join(parts[count:]).lstrip("…") in log), len(parts))
+def shortened(log: str) -> str:
     lines = [line[:MAX_LINE_CHARACTERS] + "…" * (len(line) > MAX_LINE_CHARACTERS) for line in log.splitlines()]
-    return ": ".join(parts[:kept]) + "\n" + "\n".join(lines)[-MAX_LOG_CHARACTERS:]
+    return "\n".join(lines)[-MAX_LOG_CHARACTERS:]

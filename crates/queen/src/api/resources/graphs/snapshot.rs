@@ -6,7 +6,8 @@ use std::sync::Arc;
 
 use antfarm_api::view;
 use antfarm_api::views::{CountsView, Graph, JsonText, MaskedResults, Node, OutputsView, Trouble};
-use antfarm_model::{Dependency, ForagerNo, InstanceName, LogIndex, Name, NodeNo};
+use antfarm_model::document::{arguments_as_written, command_as_written};
+use antfarm_model::{Dependency, ForagerNo, InstanceName, LogIndex, Name, NodeNo, SHELL_TOOL, failure_cause};
 use antfarm_scheduler::{GraphRecord, Instance, InstanceId, InstanceState, Pending, Stage, State};
 
 use crate::api::Api;
@@ -217,6 +218,7 @@ impl GraphSnapshot {
         let (state, instances) = self.states(node_ref);
         let instance = node_ref.index.and_then(|index| self.graph.instance(node_ref.node, index));
         let open = instance.and_then(|instance| instance.open.last());
+        let (reason, cause) = self.reason_and_cause(node_ref).unzip();
         view!(Node {
             graph: shape.graph().id.to_string(),
             id: self.name(node_ref),
@@ -236,9 +238,8 @@ impl GraphSnapshot {
             timeout: shape.timeout(node_ref.node).to_string(),
             retries: shape.retries(node_ref.node),
             pin: spec.pin.map(ToString::to_string),
-            reason: instance
-                .filter(|one| one.state != InstanceState::Succeeded)
-                .and_then(|one| one.text.as_deref().map(for_display)),
+            reason,
+            cause,
         })
     }
 
@@ -254,11 +255,16 @@ impl GraphSnapshot {
                 node_ref.index.filter(|_| self.graph.array_len(node_ref.node).is_some()),
                 self.args_limit,
             )
-            .ok()
-            .map(Into::into);
+            .ok();
+        let is_shell = spec.tool.as_str() == SHELL_TOOL;
+        let written = args.as_deref().filter(|_| is_shell).and_then(arguments_as_written);
+        let args = written.or(args).map(Into::into);
         let result = node_ref.index.and_then(|index| self.graph.instance(node_ref.node, index)?.result().cloned());
         let mut view = self.node_view(node_ref);
         (view.needs, view.needs_count) = (Some(names.collect()), Some(needs.len()));
+        if is_shell && let Some((command, shell)) = command_as_written(spec.json()) {
+            (view.command, view.shell) = (Some(command), Some(shell.to_owned()));
+        }
         view.args = Some(args.map_or_else(JsonText::null, JsonText::shared));
         view.result = Some(result.map_or_else(JsonText::null, JsonText::shared));
         view
@@ -345,8 +351,22 @@ impl GraphSnapshot {
     }
 
     pub(super) fn trouble(&self, node_ref: NodeRef, instance: &Instance) -> Trouble {
-        let reason = instance.text.as_deref().map(for_display);
-        view!(Trouble { id: self.name(node_ref), state: instance.state.to_api().into(), reason })
+        let (reason, cause) = self.reason_and_cause(node_ref).unzip();
+        let last = instance.closed.last().filter(|_| instance.attempts > 0 && instance.state != InstanceState::Expired);
+        view!(Trouble {
+            id: self.name(node_ref),
+            state: instance.state.to_api().into(),
+            reason,
+            cause,
+            forager: last.map(|attempt| self.forager(attempt.forager)),
+        })
+    }
+
+    /// Why an instance has no result, in full and as one line.
+    fn reason_and_cause(&self, NodeRef { node, index }: NodeRef) -> Option<(String, String)> {
+        let instance = self.graph.instance(node, index?).filter(|one| one.state != InstanceState::Succeeded)?;
+        let cause = failure_cause(&for_display(&self.graph.failure_message(node, index?)?));
+        Some((for_display(instance.text.as_deref()?), cause))
     }
 }
 

@@ -3,11 +3,13 @@
 use antfarm_api::requests::NoQuery;
 use antfarm_api::views::{Attempt, AttemptList, DecidedView, OlderView};
 use antfarm_api::{AttemptState, view};
+use antfarm_model::failure_cause;
 use antfarm_scheduler::{AttemptId, AttemptTimes, ClosedAttempt, Decided, Ending, InstanceId};
 use axum::Json;
 use axum::extract::Path;
 
 use super::manner::manner;
+use super::wording::for_display;
 use crate::api::Api;
 use crate::api::http::problem::Problem;
 use crate::api::resources::graphs::snapshot::{GraphSnapshot, NodeRef};
@@ -55,6 +57,7 @@ fn closed(snapshot: &GraphSnapshot, attempt: &ClosedAttempt) -> Attempt {
         started_at: started_at.map(|at| at.to_string()),
         closed_at: Some(attempt.closed_at.to_string()),
         message: attempt.message.as_deref().map(str::to_owned),
+        cause: attempt.message.as_deref().map(|message| failure_cause(&for_display(message))),
         decided: attempt.decided.as_deref().map(decided),
     })
 }

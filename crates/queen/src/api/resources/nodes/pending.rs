@@ -3,7 +3,7 @@
 use antfarm_api::PendingKind;
 use antfarm_api::requests::{Page, PendingQuery};
 use antfarm_api::views::{PendingPage, PendingView};
-use antfarm_model::{GraphNo, NodeNo};
+use antfarm_model::{GraphNo, NodeNo, failure_cause};
 use antfarm_scheduler::{GraphRecord, InstanceId, Pending};
 use axum::Json;
 use axum::http::Uri;
@@ -48,7 +48,7 @@ pub(crate) fn view(graph: &GraphRecord, InstanceId { node, index, .. }: Instance
         graph: shape.graph().id.to_string(),
         id: graph.instance_name(node, index),
         run: graph.run(),
-        prompt: approval.map_or_else(reason, |approval| approval.prompt.to_string()),
+        prompt: approval.map_or_else(|| failure_cause(&reason()), |approval| approval.prompt.to_string()),
         tokens: approval.iter().flat_map(|approval| &approval.tokens).map(ToString::to_string).collect(),
         deadline: approval.and(shape.node(node)?.deadline).map(|at| at.to_string()),
         fence: instance.closed.last().map(|last| last.fence.0),

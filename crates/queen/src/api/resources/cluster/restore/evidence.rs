@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use antfarm_api::Reported;
 use antfarm_api::views::{JsonText, LostAttempt, RestoreReview, UndecidedInstance};
+use antfarm_model::document::arguments_as_written;
 use antfarm_model::{EffectClass, Fence, GraphNo, Name, NodeNo, WallTime};
 use antfarm_protocol::{PastAttempt, PastEnd, PastOutcome, PastStart};
 use antfarm_scheduler::{Activation, AttemptId, Ending, FailureKind, GraphRecord, InstanceId, State};
@@ -102,8 +103,11 @@ impl Evidence {
         let (graph, id) = (node.and(known), InstanceId { node: node.unwrap_or(id.node), ..id });
         let is_same_item = graph.is_some_and(|graph| {
             let has_same_arguments = |digest: &str| {
-                let now = graph.arguments_within(id.node, Some(id.index), state.args_limit());
-                now.is_ok_and(|now| PastStart::digest(&now) == digest)
+                // An older leader sent `$failures` in the measured form.
+                [GraphRecord::arguments_within, GraphRecord::measured_arguments].iter().any(|render| {
+                    let now = render(graph, id.node, Some(id.index), state.args_limit());
+                    now.is_ok_and(|now| PastStart::digest(&now) == digest)
+                })
             };
             let recorded = start.as_ref().and_then(|start| start.args_digest.as_deref());
             graph.had_same_item(&AttemptId { instance: id, fence })
@@ -141,7 +145,9 @@ impl Evidence {
             outcome,
             started_at: start.as_ref().map(|start| WallTime(start.at).to_string()),
             ended_at: end.map(|end| WallTime(end.at).to_string()),
-            args: start.and_then(|start| start.args).map(|args| args.to_string()),
+            args: start
+                .and_then(|start| start.args)
+                .map(|args| arguments_as_written(&args).unwrap_or_else(|| args.to_string())),
             graph_known: known.is_some(),
             instance_state: graph.zip(instance).map(|(graph, instance)| graph.state_of(instance).to_api()),
         };

@@ -13,6 +13,19 @@ impl GraphDefinition {
     /// The encoding must not change: digests are stored and compared between versions. Every part is length-prefixed or
     /// has a fixed length, so no two graphs have the same encoding.
     pub fn digest(&self) -> [u8; 32] {
+        let inner = self.digest_with_options();
+        if self.nodes.iter().all(|node| node.secrets().is_empty()) {
+            return inner;
+        }
+        let mut encoder = Encoder(Sha256::new_with_prefix(b"antfarm graph 6\n"));
+        encoder.0.update(inner);
+        for node in &self.nodes {
+            encoder.texts(node.secrets().as_slice().iter().map(String::as_str));
+        }
+        encoder.0.finalize().into()
+    }
+
+    fn digest_with_options(&self) -> [u8; 32] {
         let inner = self.digest_with_files();
         if !self.has_options() {
             return inner;
@@ -195,10 +208,9 @@ impl Encoder {
     }
 
     /// Leaves out what follows from a condition's text or a sub-graph's document.
-    fn options(
-        &mut self,
-        NodeOptions { description, backoff, optional, none_failed, condition, action, resources, run }: &NodeOptions,
-    ) {
+    fn options(&mut self, options: &NodeOptions) {
+        let NodeOptions { description, backoff, optional, none_failed, condition, action, resources, run, secrets: _ } =
+            options;
         self.optional(description.as_deref(), Self::text);
         self.optional(*backoff, |encoder, backoff| {
             for number in [backoff.initial.0, backoff.factor_percent.into(), backoff.max.0] {

@@ -1,9 +1,10 @@
-//! The node fields of feature level 3: conditions, sub-graphs, approvals and optional nodes.
+//! The fields that few nodes set, such as conditions, sub-graphs, approvals and secrets.
 
 use std::sync::Arc;
 
 use crate::{
     Backoff, CostClass, Dependency, EffectClass, ForEach, GraphDefinition, Name, NodeDefinition, NodeNo, Resources,
+    SecretNames,
 };
 
 /// What `graph cancel` does unless the request chooses.
@@ -35,6 +36,8 @@ pub struct NodeOptions {
     pub resources: Option<Arc<Resources>>,
     /// The settings of a node with `run`.
     pub run: RunOptions,
+    /// The secrets that a node with `run` gets as environment variables. They need feature level 4.
+    pub secrets: SecretNames,
 }
 
 /// What a node with `run` states about its own code. For a declared tool, only the operator does.
@@ -91,6 +94,9 @@ pub struct SubGraph {
     pub imports: Vec<(Name, NodeNo)>,
     /// Whether any of its nodes has `inputs` or `outputs`, at any depth. An empty list counts.
     pub uses_store: bool,
+    /// Whether its document has the field `secrets`, at any depth. An empty list counts, because an older leader could
+    /// not compile it.
+    pub uses_secrets: bool,
 }
 
 impl SubGraph {
@@ -163,6 +169,7 @@ impl NodeOptions {
             None => {}
         }
         size_of::<Self>()
+            + self.secrets.bytes()
             + self.resources.as_deref().map_or(0, Resources::bytes)
             + texts.iter().map(|text| OVERHEAD + text.len()).sum::<usize>()
     }
@@ -175,9 +182,20 @@ impl GraphDefinition {
             || self.result.is_some()
             || self.nodes.iter().any(|node| node.options.is_some())
     }
+
+    /// Whether a node or a sub-graph uses secrets, so that the graph needs feature level 4.
+    pub fn uses_secrets(&self) -> bool {
+        self.nodes.iter().any(|node| !node.secrets().is_empty() || node.sub_graph().is_some_and(|it| it.uses_secrets))
+    }
 }
 
 impl NodeDefinition {
+    /// The node's `secrets`, or those of `defaults`.
+    pub fn secrets(&self) -> &SecretNames {
+        static NONE: SecretNames = SecretNames::NONE;
+        self.options.as_ref().map_or(&NONE, |options| &options.secrets)
+    }
+
     /// The node's `graph`.
     pub fn sub_graph(&self) -> Option<&SubGraph> {
         self.options.as_ref()?.sub_graph()

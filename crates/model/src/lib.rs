@@ -36,6 +36,7 @@ mod render;
 mod resources;
 mod rfc3339;
 mod schedule;
+mod secrets;
 mod size;
 mod soundness;
 mod time;
@@ -78,6 +79,7 @@ pub use rfc3339::InvalidTime;
 #[doc(hidden)]
 pub use rfc3339::MONTHS;
 pub use schedule::{CatchUp, Overlap, Schedule, ScheduledTime, Timing};
+pub use secrets::{InvalidSecretName, MissingSecrets, SecretNames};
 pub use size::{InvalidSize, Size};
 pub use soundness::Unsound;
 pub use time::{Elapsed, Span, WallTime};

@@ -54,6 +54,7 @@ pub(super) fn apply<'a>(
         match &*key.text {
             "id" => expander.id(value, &path, options.id_suffix.as_ref(), has_params),
             "nodes" if has_params => expander.nodes(value, &path),
+            "defaults" if has_params => expander.defaults(value, &path),
             _ if has_params => expander.value(value, &path, 1),
             _ => {}
         }
@@ -72,7 +73,11 @@ pub(super) fn apply_to_child<'a>(
     let mut expander = Expander { params, bounds, conditions, errors };
     for (key, value) in entries {
         let path = Path::Key(&Path::Root, &key.text);
-        if key.text == "nodes" { expander.nodes(value, &path) } else { expander.value(value, &path, 1) }
+        match &*key.text {
+            "nodes" => expander.nodes(value, &path),
+            "defaults" => expander.defaults(value, &path),
+            _ => expander.value(value, &path, 1),
+        }
     }
     expander.bounds
 }
@@ -109,7 +114,7 @@ impl<'a> Expander<'_, 'a> {
                 Some("graph") => {}
                 Some("if") => self.condition(value, path),
                 Some("approval") => self.approval(value, path),
-                Some("requires") => self.labels(value, path),
+                Some(field @ ("requires" | "secrets")) => self.fixed_items(value, path, field),
                 Some("inputs") => {
                     self.places(value, path);
                     self.value(value, path, 3);
@@ -133,18 +138,36 @@ impl<'a> Expander<'_, 'a> {
         }
     }
 
-    /// Refuses parameters in `requires`. Like `pin`, that field decides where a node runs.
-    fn labels(&mut self, labels: &mut Tree<'a>, path: &Path<'_>) {
-        if self.refuse_param(labels, path, "requires") {
+    /// Refuses parameters in `requires` or `secrets`. Like `pin`, these fields decide where a node runs.
+    fn fixed_items(&mut self, items: &mut Tree<'a>, path: &Path<'_>, field: &str) {
+        if self.refuse_param(items, path, field) {
             return;
         }
-        for_each_child(labels, path, |_, value, path| {
+        for_each_child(items, path, |_, value, path| {
             if matches!(&value.value, Value::String(text) if self.params.first_in(text).is_some()) {
-                let message = "a parameter cannot set requires; parameters are only data";
-                self.errors.add(path, value.position, || message.to_owned());
+                self.errors
+                    .add(path, value.position, || format!("a parameter cannot set {field}; parameters are only data"));
             }
-            self.refuse_param(value, path, "requires");
+            self.refuse_param(value, path, field);
         });
+    }
+
+    /// A parameter may set all of `defaults`, or any field of it, except `secrets`.
+    fn defaults(&mut self, defaults: &mut Tree<'a>, path: &Path<'_>) {
+        if is_param(defaults) {
+            self.substitute(defaults, path, 1);
+            if defaults.field("secrets").is_some() {
+                let message = "a parameter cannot set secrets; parameters are only data";
+                self.errors.add(path, defaults.position, || message.to_owned());
+            }
+        } else {
+            for_each_child(defaults, path, |field, value, path| {
+                if field == Some("secrets") {
+                    self.fixed_items(value, path, "secrets");
+                }
+            });
+            self.value(defaults, path, 1);
+        }
     }
 
     /// Expands the `args` of a `run` node, which are environment variables. Parameters may neither choose the

@@ -16,6 +16,7 @@ mod reference;
 pub(super) mod requires;
 pub(super) mod resources;
 pub(super) mod run;
+pub(super) mod secrets;
 mod shell;
 mod sub_graph;
 
@@ -31,7 +32,7 @@ use super::place::{Place, parsed};
 use super::{MAX_LIMIT, ReadOptions, Tree, expansion, lint, read};
 use crate::{
     Backoff, ContentDigest, Fault, GraphDefinition, Limits, Name, NodeNo, OnCancel, OnDeadline, OnFailure, Resources,
-    Span,
+    SecretNames, Span,
 };
 use args::ArgsCompiler;
 use declared::Declarations;
@@ -202,17 +203,19 @@ struct Defaults {
     shell: Shell,
     backoff: Option<Backoff>,
     resources: Option<Resources>,
+    secrets: SecretNames,
 }
 
 impl Defaults {
     fn read(place: Place<'_, '_>, errors: &mut Errors) -> Option<Self> {
-        let fields = Fields::read(place, &["timeout", "retries", "shell", "backoff", "resources"], errors)?;
+        let fields = Fields::read(place, &["timeout", "retries", "shell", "backoff", "resources", "secrets"], errors)?;
         Some(Self {
             timeout: fields.optional("timeout", errors, timeout),
             retries: fields.optional("retries", errors, retries),
             shell: fields.optional("shell", errors, Shell::read).unwrap_or_default(),
             backoff: fields.optional("backoff", errors, options::backoff),
             resources: fields.optional("resources", errors, resources::read),
+            secrets: fields.optional("secrets", errors, secrets::read).unwrap_or_default(),
         })
     }
 }

@@ -5,7 +5,7 @@ use std::borrow::Cow;
 use super::conditions::Conditions;
 use super::errors::Errors;
 use super::{Format, Key, ReadOptions, Tree, Value, expansion, graph, read};
-use crate::{Fault, FilePattern, GraphDefinition, Limits, Name, Schedule, ScheduledTime, WallTime};
+use crate::{Fault, FeatureLevel, FilePattern, GraphDefinition, Limits, Name, Schedule, ScheduledTime, WallTime};
 
 /// Fields of a graph, of its `defaults` or of a node that Antfarm 0.1.1 does not know, apart from those for files.
 const LEVEL_3_FIELDS: [&str; 13] = [
@@ -43,10 +43,10 @@ impl Schedule {
         graph::declared_files(self.graph.as_bytes(), limits, &options)
     }
 
-    /// The first field in a valid schedule's graph that needs feature level 3. The graph is stored as text, and an older
-    /// leader would refuse every run.
+    /// The feature level above 2 that a valid schedule's graph needs, with a field that needs it. The graph is stored as
+    /// text, and an older leader would refuse every run.
     #[doc(hidden)]
-    pub fn level_3_field(&self, limits: &Limits) -> Option<&'static str> {
+    pub fn newest_field(&self, limits: &Limits) -> Option<(FeatureLevel, &'static str)> {
         let tree = read::parse(self.graph.as_bytes(), limits).ok()?;
         let time = ScheduledTime::utc(WallTime(0));
         let find = |map: &Tree<'_>| {
@@ -59,7 +59,12 @@ impl Schedule {
             Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => None,
         };
         let found = expand_run(self, self.id.clone(), tree, time, limits, Errors::default(), |graph, _, _| {
-            find(graph).or_else(|| find(graph.field("defaults")?)).or_else(|| in_nodes(graph.field("nodes")?))
+            if graph::secrets::is_written_in(graph) {
+                return Some((FeatureLevel::V4, "secrets"));
+            }
+            let field =
+                find(graph).or_else(|| find(graph.field("defaults")?)).or_else(|| in_nodes(graph.field("nodes")?));
+            Some((FeatureLevel::V3, field?))
         });
         found.ok()?
     }

@@ -1,11 +1,11 @@
 //! Visits the nodes of a graph's tree, including those of its sub-graphs. The tree need not be valid.
 
 use super::errors::Errors;
-use super::graph::{options, requires, resources};
+use super::graph::{options, requires, resources, secrets};
 use super::path::Path;
 use super::place::Place;
 use super::{Format, MAX_FAULTS, Tree, Value, read};
-use crate::{Fault, Labels, Limits, Name, Resources, SHELL_TOOL, SubGraph};
+use crate::{Fault, Labels, Limits, Name, Resources, SHELL_TOOL, SecretNames, SubGraph};
 
 /// A node as its document has it.
 pub struct WrittenNode<'n> {
@@ -113,6 +113,14 @@ impl WrittenNode<'_> {
     /// The valid labels in its `requires`.
     pub fn requires(&self) -> Option<Labels> {
         requires::read(Place { tree: self.tree.field("requires")?, path: self.path }, &mut Errors::default())
+    }
+
+    /// The valid names in the `secrets` of a node with `run`, or else in those of the nearest `defaults`.
+    pub fn secrets(&self) -> SecretNames {
+        let nodes = std::iter::successors(Some(self), |node| node.parent);
+        let mut defaults = nodes.filter_map(|node| node.graph.field("defaults")?.field("secrets"));
+        let tree = self.tree.field("run").and(self.tree.field("secrets").or_else(|| defaults.next()));
+        tree.and_then(|tree| secrets::read(Place { tree, path: self.path }, &mut Errors::default())).unwrap_or_default()
     }
 
     /// Whether it has `inputs`.

@@ -8,11 +8,11 @@ use expect_test::expect;
 
 use crate::{check, json, lines};
 
-fn read(text: &str) -> GraphDefinition {
+pub(crate) fn read(text: &str) -> GraphDefinition {
     with_files(text, &[]).unwrap_or_else(|errors| panic!("{errors}"))
 }
 
-fn with_files(text: &str, files: &[(&str, &str)]) -> Result<GraphDefinition, String> {
+pub(crate) fn with_files(text: &str, files: &[(&str, &str)]) -> Result<GraphDefinition, String> {
     let (limits, mut options) = (Limits::default(), ReadOptions::default());
     let mut read_file = |path: &str| {
         files

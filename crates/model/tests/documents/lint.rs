@@ -6,7 +6,7 @@ use expect_test::expect;
 
 use crate::lines;
 
-fn warnings(text: &str) -> Vec<Fault> {
+pub(crate) fn warnings(text: &str) -> Vec<Fault> {
     let text = format!("id: g\n{text}");
     let read = document::read_graph_with_warnings(text.as_bytes(), &Limits::default(), &ReadOptions::default());
     read.unwrap_or_else(|errors| panic!("{}", lines(&errors))).1

@@ -21,6 +21,7 @@ mod params;
 mod resources;
 mod run;
 mod schema;
+mod secrets;
 mod warnings;
 mod yaml;
 

@@ -9,7 +9,7 @@ use super::declared::{Declarations, Declared, Size};
 use super::inputs::Producers;
 use super::reference::Resolver;
 use super::run::Run;
-use super::{Defaults, files, requires, resources, retries, timeout};
+use super::{Defaults, files, requires, resources, retries, secrets, timeout};
 use super::{options, sub_graph};
 use crate::document::Tree;
 use crate::document::Value;
@@ -19,11 +19,11 @@ use crate::document::path::Path;
 use crate::document::place::{Place, parsed};
 use crate::{
     Action, Args, Dependency, InvalidResource, Labels, Limits, Manifest, Name, NodeDefinition, NodeFiles, NodeOptions,
-    Reference, SHELL_TOOL, Variable, When,
+    Reference, SHELL_TOOL, SecretNames, Variable, When,
 };
 
 /// The fields of a node in the list form of `nodes`. In the map form, the key replaces `id`.
-const FIELDS: [&str; 28] = [
+const FIELDS: [&str; 29] = [
     "id",
     "tool",
     "args",
@@ -52,6 +52,7 @@ const FIELDS: [&str; 28] = [
     "effects",
     "cost_class",
     "persistent",
+    "secrets",
 ];
 
 /// The values of `when`. `None` is `none_failed`.
@@ -175,8 +176,10 @@ impl<'c, 't, 'p> Compiler<'c, 't, 'p> {
         }
         let mut after =
             fields.optional("after", errors, |place, errors| after(place, resolver, errors)).unwrap_or_default();
+        let secrets = if run.is_some() { self.secrets(place, &fields) } else { SecretNames::NONE };
         let run = run.map(|run| run.options).unwrap_or_default();
-        let options = NodeOptions { none_failed: when == Some(None), run, ..self.options(place, &fields, resolver) };
+        let options =
+            NodeOptions { none_failed: when == Some(None), run, secrets, ..self.options(place, &fields, resolver) };
         after.extend(options.sources());
         let errors = &mut *self.errors;
         let inputs = fields.optional("inputs", errors, |place, errors| {
@@ -236,6 +239,15 @@ impl<'c, 't, 'p> Compiler<'c, 't, 'p> {
             }
         }
         options
+    }
+
+    /// The secrets of a node with `run`. Its own list replaces the default one.
+    fn secrets(&mut self, place: Place<'_, '_>, fields: &Fields<'_, '_>) -> SecretNames {
+        let own = fields
+            .optional("secrets", self.errors, |place, errors| secrets::read(place, errors).or(Some(SecretNames::NONE)));
+        let names = own.unwrap_or_else(|| self.defaults.secrets.clone());
+        secrets::refuse_in_args(place, &names, self.errors);
+        names
     }
 
     fn set_options(&mut self, place: Place<'_, '_>, node: &mut NodeDefinition, options: NodeOptions) {

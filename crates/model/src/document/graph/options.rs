@@ -11,7 +11,7 @@ use crate::document::manifest::FACTORS_PERCENT;
 use crate::document::path::Path;
 use crate::document::place::{Place, parsed};
 use crate::document::quote::quote;
-use crate::{Action, Approval, Backoff, Name, NodeCondition, NodeOptions, RunOptions, Span};
+use crate::{Action, Approval, Backoff, Name, NodeCondition, NodeOptions, RunOptions, SecretNames, Span};
 
 /// The maximum length of a description or a prompt.
 const MAX_TEXT_BYTES: usize = 4_096;
@@ -30,6 +30,7 @@ pub(super) fn read(fields: &Fields<'_, '_>, resolver: Resolver<'_, '_, '_>, erro
         action: fields.optional("approval", errors, approval).map(Action::Approval),
         resources: fields.optional("resources", errors, super::resources::read).map(Arc::new),
         run: RunOptions::default(),
+        secrets: SecretNames::NONE,
     }
 }
 
@@ -51,12 +52,14 @@ pub(super) fn refuse_program_fields(fields: &Fields<'_, '_>, action: &str, error
         "effects",
         "cost_class",
         "persistent",
+        "secrets",
         other,
     ] {
         let advice = match (action, field) {
             (_, "timeout") => "; use deadline",
             ("graph", "outputs") => "; it has the outputs of the node that the sub-graph's result names",
             ("graph", _) => "; set it on the sub-graph's nodes",
+            (_, "secrets") => "; set it on the node with run that uses them",
             _ => "",
         };
         fields.optional(field, errors, |place, errors| {

@@ -7,7 +7,7 @@ use std::cell::Cell;
 use std::collections::BTreeSet;
 
 use super::reference::Resolver;
-use super::{Bundle, compile_nested};
+use super::{Bundle, compile_nested, secrets};
 use crate::document::bounds::Bounds;
 use crate::document::conditions::Conditions;
 use crate::document::errors::Errors;
@@ -88,6 +88,7 @@ pub(super) fn read<'t>(
     inherit(&mut entries, defaults);
     let (tree, mut document) = (Tree { value: Value::Map(entries), position: place.tree.position }, String::new());
     tree.write_json(&mut document);
+    let uses_secrets = secrets::is_written_in(&tree);
     let has_items = node.tree.field("for_each").or(node.tree.field("array")).is_some();
     let prefix_len = outer.prefix_len + name.len() + 1 + if has_items { INDEX_LENGTH } else { 0 };
     let (args, nesting) =
@@ -96,7 +97,13 @@ pub(super) fn read<'t>(
     let tools: BTreeSet<&Name> = child.nodes.iter().flat_map(NodeDefinition::tools).collect();
     let uses_store = child.uses_store()
         || nodes_of(place.tree).any(|(_, node)| node.field("inputs").or(node.field("outputs")).is_some());
-    Some(SubGraph { document: document.into(), tools: tools.into_iter().cloned().collect(), imports, uses_store })
+    Some(SubGraph {
+        document: document.into(),
+        tools: tools.into_iter().cloned().collect(),
+        imports,
+        uses_store,
+        uses_secrets,
+    })
 }
 
 /// The `outputs` of a node. With `graph`, they are those of the single instance that the sub-graph's `result` names.

@@ -104,13 +104,14 @@ fn unset_variable(text: &str, script: &Script<'_>, node: &Tree<'_>, scope: &Node
         *other_mentions.entry(word).or_default() += change;
     }
     let args: BTreeSet<&str> = keys_of(node.field("args")).collect();
+    let mut used = script.variables.iter().copied().filter(|name| !scope.graph.is_secret(node, name));
     if !is_plain_run(node) {
-        let name = script.variables.iter().find(|name| other_mentions[*name] == 0 && args.contains(*name))?;
+        let name = used.find(|name| other_mentions[name] == 0 && args.contains(name))?;
         return Some(format!("the node does not set ${name:.64}; a persistent worker gets args in each request"));
     }
     let unused: Vec<&str> = args.iter().copied().filter(|name| !other_mentions.contains_key(name)).collect();
     let is_unset = |name: &&str| other_mentions[name] == 0 && !args.contains(name) && !USUAL_VARIABLES.contains(name);
-    script.variables.iter().copied().filter(is_unset).find_map(|name| {
+    used.filter(is_unset).find_map(|name| {
         let (params, lower) = (&scope.graph.params, name.to_ascii_lowercase());
         let advice = if let Some(meant) = scope.graph.speller.meant(name, unused.iter().copied()) {
             format!("did you mean ${meant}?")

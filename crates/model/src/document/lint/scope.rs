@@ -4,9 +4,10 @@ use std::cell::{Cell, OnceCell};
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{for_each_child, keys_of};
+use crate::SecretNames;
 use crate::document::graph::run::is_plain_run;
 use crate::document::path::Path;
-use crate::document::{Tree, suggestion};
+use crate::document::{Tree, Value, suggestion};
 
 /// How many pairs of words are compared for one document. Later misspellings go unreported.
 const MAX_COMPARISONS: usize = 10_000;
@@ -18,6 +19,7 @@ pub(super) const PASS_ITEM: &str = "a sub-graph sees only its node's args; add i
 pub(super) struct Scope<'t> {
     pub(super) params: BTreeSet<&'t str>,
     pub(super) default_shell: Option<&'t Tree<'t>>,
+    default_secrets: Option<&'t Tree<'t>>,
     /// Whether this is a sub-graph below a node with `for_each`.
     pub(super) has_outer_item: bool,
     pub(super) speller: &'t Speller,
@@ -30,6 +32,7 @@ pub(super) struct Scope<'t> {
 #[derive(Clone, Copy)]
 pub(super) struct Parent<'t> {
     shell: Option<&'t Tree<'t>>,
+    secrets: Option<&'t Tree<'t>>,
     has_item: bool,
 }
 
@@ -60,6 +63,7 @@ impl<'t> Scope<'t> {
                 .field("defaults")
                 .and_then(|map| map.field("shell").or_else(|| map.field("$param")))
                 .or_else(|| parent?.shell),
+            default_secrets: graph.field("defaults").and_then(|map| map.field("secrets")).or_else(|| parent?.secrets),
             has_outer_item: parent.is_some_and(|parent| parent.has_item),
             speller,
             nodes,
@@ -68,11 +72,21 @@ impl<'t> Scope<'t> {
     }
 
     pub(super) fn as_parent(&self, node: &Tree<'_>) -> Parent<'t> {
-        Parent { shell: self.default_shell, has_item: self.has_outer_item || self.in_node(node).has_item }
+        Parent {
+            shell: self.default_shell,
+            secrets: self.default_secrets,
+            has_item: self.has_outer_item || self.in_node(node).has_item,
+        }
     }
 
     pub(super) fn in_node(&self, node: &Tree<'_>) -> NodeScope<'_, 't> {
         NodeScope { graph: self, has_item: node.field("for_each").is_some(), has_when: node.field("when").is_some() }
+    }
+
+    /// Whether `name` is among the secrets of a node with `run`.
+    pub(super) fn is_secret(&self, node: &Tree<'_>, name: &str) -> bool {
+        let names = node.field("secrets").or(self.default_secrets).map(|names| &names.value);
+        matches!(names, Some(Value::List(names)) if names.iter().take(SecretNames::MAX).any(|it| it.as_str() == Some(name)))
     }
 
     /// The parameter that `word` names or misspells.

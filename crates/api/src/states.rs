@@ -185,6 +185,7 @@ string_enum! {
         StartingSubGraph = "starting_sub_graph",
         RunsSubGraph = "runs_sub_graph",
         NeedsApproval = "needs_approval",
+        NoForagerWithSecrets = "no_forager_with_secrets",
     }
 }
 

@@ -53,7 +53,7 @@ to_api! {
         PinNotMet, NoForagerAvailable,
         NoFreeSlot, InQueue, AboutToBeAssigned, Assigned, Runs, BeingCancelled, ForagerSilent | UploaderSilent,
         NeedsDecision, Succeeded, Failed, Expired, Cancelled, Skipped, DisconnectGrace, NoForagerWithStore, Uploading,
-        NoForagerWithResources, NoFreeResources; Flow
+        NoForagerWithResources, NoFreeResources, NoForagerWithSecrets; Flow
     }
     antfarm_scheduler::Obstacle => Obstacle {
         Unknown, LacksTool, Lost, Suspect, NotConnected, Draining, Quarantined, ToolQuarantined, BacksOff, HasAttempt,

@@ -68,6 +68,8 @@ pub enum Rule {
     /// The leader may defer a graph's backlog and fail a graph that cannot fit, and snapshots store a large result that
     /// adjacent instances share only once.
     MemoryBudget,
+    /// The state holds the names of the secrets that foragers have and nodes use.
+    Secrets,
 }
 
 impl Rule {
@@ -100,7 +102,7 @@ impl Rule {
             | Self::DrillHistory
             | Self::Resources
             | Self::Files => FeatureLevel::V3,
-            Self::WorkQuarantines | Self::MemoryBudget => FeatureLevel::V4,
+            Self::WorkQuarantines | Self::MemoryBudget | Self::Secrets => FeatureLevel::V4,
         }
     }
 

@@ -90,7 +90,7 @@ pub use schedule::{
 pub(crate) use schedule::{Next, Pause, Queued, Schedules, definition_bytes};
 pub use settings::{Policy, Settings};
 pub(crate) use shape::{
-    Anchor, FileSupport, Origin, Outline, QueueKey, Scheduled, Slot, Successor, ToolUse, files_bytes,
+    Anchor, FileSupport, Origin, Outline, QueueKey, Requirements, Scheduled, Slot, Successor, ToolUse, files_bytes,
 };
 pub use shape::{Child, GraphSpec, NodeSpec, Shape};
 pub use tombstone::GraphSummary;

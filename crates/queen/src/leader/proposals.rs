@@ -196,6 +196,7 @@ fn size_of_command(command: &Command) -> usize {
         },
         Command::Access(_) => Name::MAX_LENGTH,
         Command::Lease(LeaseCommand::SetLabels { labels, .. }) => antfarm_model::label_bytes(labels),
+        Command::Lease(LeaseCommand::SetSecrets { secrets, .. }) => secrets.bytes(),
         Command::Lease(LeaseCommand::SetPrefetch { tools, .. }) => tools.len() * 130,
         #[expect(deprecated, reason = "released commands stay valid")]
         Command::PutTool(_)

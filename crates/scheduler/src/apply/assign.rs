@@ -68,6 +68,9 @@ impl Step<'_> {
         if !self.state.meets(forager, shape.requires(instances.node)) {
             return Err(Refusal::LabelsNotMet);
         }
+        if !self.state.has_secrets(forager, shape.secrets(instances.node)) {
+            return Err(Refusal::SecretsNotThere);
+        }
         if !self.state.supports_files(forager, shape.file_support(instances.node)) {
             return Err(Refusal::NoStoreThere);
         }

@@ -18,6 +18,10 @@ impl Step<'_> {
                 self.registration(*forager, *incarnation)?.labels = (!labels.is_empty()).then(|| labels.clone().into());
                 Ok(Reply::Done)
             }
+            LeaseCommand::SetSecrets { forager, incarnation, secrets } => {
+                self.registration(*forager, *incarnation)?.secrets = secrets.clone();
+                Ok(Reply::Done)
+            }
             LeaseCommand::SetPrefetch { forager, incarnation, depth, tools } => {
                 self.set_prefetch(*forager, *incarnation, *depth, tools)
             }

@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use antfarm_model::{ForagerNo, Incarnation, ToolNo};
+use antfarm_model::{ForagerNo, Incarnation, SecretNames, ToolNo};
 
 use super::{Answer, Step};
 use crate::command::{Event, Refusal, Registration};
@@ -46,7 +46,7 @@ impl Step<'_> {
             record.suspect = false;
             record.lost = false;
             (record.protocol, record.labels, record.prefetch_tools, record.absence) = (None, None, None, None);
-            record.capacity = None;
+            (record.capacity, record.secrets) = (None, SecretNames::NONE);
             record.change_files(|files| files.marker = None);
             for attempt in record.open.iter_mut().flat_map(BTreeMap::values_mut) {
                 attempt.incarnation = incarnation;

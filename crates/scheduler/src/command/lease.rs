@@ -1,6 +1,6 @@
 //! The commands about forager leases and registrations that feature level 2 adds.
 
-use antfarm_model::{Elapsed, FeatureLevel, ForagerNo, Incarnation, Labels, Manifest, Name, Span};
+use antfarm_model::{Elapsed, FeatureLevel, ForagerNo, Incarnation, Labels, Manifest, Name, SecretNames, Span};
 use serde::{Deserialize, Serialize};
 
 use crate::state::AttemptId;
@@ -80,5 +80,14 @@ pub enum LeaseCommand {
         depth: u32,
         /// The tools whose attempts the forager prefetches.
         tools: Vec<Name>,
+    },
+    /// Records the names of the secrets that a forager's incarnation has. The default is none. Needs feature level 4.
+    SetSecrets {
+        /// The forager.
+        forager: ForagerNo,
+        /// The forager's current incarnation.
+        incarnation: Incarnation,
+        /// The names. Values never reach a queen.
+        secrets: SecretNames,
     },
 }

@@ -312,6 +312,9 @@ pub enum Refusal {
     /// The requests of the open attempts would exceed the forager's capacity.
     #[error("the forager does not have the requested resources free")]
     NoResources,
+    /// The node uses a secret that the forager does not have.
+    #[error("the forager lacks a secret that the node uses")]
+    SecretsNotThere,
 }
 
 fn abbreviated_list(first: &[Name], count: usize) -> String {

@@ -326,6 +326,7 @@ impl LeaseCommand {
             Self::PutToolWithGrace { .. }
             | Self::SetLevel { .. }
             | Self::SetLabels { .. }
+            | Self::SetSecrets { .. }
             | Self::SetPrefetch { .. }
             | Self::Interrupt { .. } => None,
         }

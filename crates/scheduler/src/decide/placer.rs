@@ -1,7 +1,7 @@
 //! Chooses the forager for an instance.
 //!
 //! `registry_order` and `spread` take O(log n) for each assignment. `least_loaded` also sorts the foragers that have
-//! room, once per decision. For nodes with `requires`, labels are compared with each forager that has the tool and
+//! room, once per decision. A node's labels and secrets are compared with those of each forager that has the tool and
 //! capacity.
 
 mod resources;
@@ -9,9 +9,8 @@ mod skips;
 
 use std::cell::OnceCell;
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
 
-use antfarm_model::{CostClass, ForagerNo, Labels, Placement, ToolNo};
+use antfarm_model::{CostClass, ForagerNo, Placement, ToolNo};
 
 use super::Now;
 use super::in_flight::InFlight;
@@ -20,7 +19,7 @@ use super::permits::Permits;
 use super::room::Reserver;
 use crate::index::{Capacity, PoolId, SubqueueId};
 use crate::machine::State;
-use crate::state::{CLASSES, ClosedAttempt, Ending, FileSupport, Forager, InstanceId};
+use crate::state::{CLASSES, ClosedAttempt, Ending, Forager, InstanceId, Requirements};
 
 const NO_FORAGER: ForagerNo = ForagerNo(u32::MAX);
 
@@ -39,8 +38,8 @@ pub(super) enum Place {
     Full,
 }
 
-/// What an instance needs from a forager: a cost class, optionally a tool and labels, and support for its files.
-type Demand = (CostClass, Option<ToolNo>, Option<Arc<Labels>>, FileSupport);
+/// What an instance needs from a forager: a cost class, optionally a tool, and its other requirements.
+type Demand = (CostClass, Option<ToolNo>, Requirements);
 
 /// Tracks the remaining slots and prefetch room during one decision.
 pub(super) struct Placer<'a> {
@@ -111,7 +110,7 @@ impl<'a> Placer<'a> {
 
     /// Whether any forager has the wanted capacity left in this class, for any tool.
     pub(super) fn has_capacity_left(&mut self, class: CostClass) -> bool {
-        self.first_for((class, None, None, FileSupport::None)).is_some()
+        self.first_for((class, None, Requirements::NONE)).is_some()
     }
 
     /// Whether any forager may have a free slot or prefetch room, in any class.
@@ -210,30 +209,25 @@ impl<'a> Placer<'a> {
     pub(super) fn first_forager(&mut self, class: CostClass, subqueue: &SubqueueId) -> Option<ForagerNo> {
         match &subqueue.pin {
             Some(_) => self.pinned(subqueue).filter(|no| self.accepts(class, Some(subqueue.tool), *no)),
-            None => self.first_for((class, Some(subqueue.tool), subqueue.requires.clone(), subqueue.files)),
+            None => self.first_for((class, Some(subqueue.tool), subqueue.requirements.clone())),
         }
     }
 
-    /// The forager that the subqueue is pinned to, if that forager has the tool, the labels and the file support.
+    /// The forager that the subqueue is pinned to, if that forager has the tool and meets the requirements.
     fn pinned(&self, subqueue: &SubqueueId) -> Option<ForagerNo> {
         let forager = self.state.forager_named(subqueue.pin.as_ref()?.as_str())?;
         (forager.may_use(subqueue.tool) && self.meets(forager.no, subqueue)).then_some(forager.no)
     }
 
-    /// Whether a forager has the labels and the support for files that the subqueue requires.
     fn meets(&self, no: ForagerNo, subqueue: &SubqueueId) -> bool {
-        self.state.meets(no, subqueue.requires.as_ref()) && self.state.supports_files(no, subqueue.files)
+        self.state.satisfies(no, &subqueue.requirements)
     }
 
     fn first_for(&mut self, demand: Demand) -> Option<ForagerNo> {
-        let (class, tool, requires, files) = &demand;
+        let (class, tool, requirements) = &demand;
         let known = |demand| self.first.get(demand).copied().unwrap_or_default();
-        let from = known(&demand).max(known(&(*class, None, None, FileSupport::None)));
-        let fits = |no: &ForagerNo| {
-            self.accepts(*class, *tool, *no)
-                && self.state.meets(*no, requires.as_ref())
-                && self.state.supports_files(*no, *files)
-        };
+        let from = known(&demand).max(known(&(*class, None, Requirements::NONE)));
+        let fits = |no: &ForagerNo| self.accepts(*class, *tool, *no) && self.state.satisfies(*no, requirements);
         let found = self.candidates(self.wanted, *class, *tool, from).find(fits);
         if found != Some(from) {
             self.first.insert(demand, found.unwrap_or(NO_FORAGER));

@@ -74,8 +74,7 @@ fn recall_from(
             forager.no != holder.no
                 && pinned_here
                 && forager.may_use(tool)
-                && state.meets(forager.no, shape.requires(id.instance.node))
-                && state.supports_files(forager.no, shape.file_support(id.instance.node))
+                && state.satisfies(forager.no, &shape.requirements(id.instance.node))
                 && !state.is_too_old_for(forager.no, id.instance)
                 && state.withheld_until(forager.no, id.instance, state.elapsed()).is_none()
         };

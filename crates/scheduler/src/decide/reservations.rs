@@ -180,8 +180,7 @@ impl<'a> Planner<'a> {
         record.may_use(subqueue.tool)
             && record.class_slots[class.index()] != Some(0)
             && subqueue.pin.as_ref().is_none_or(|pin| *pin == record.name)
-            && self.state.meets(record.no, subqueue.requires.as_ref())
-            && self.state.supports_files(record.no, subqueue.files)
+            && self.state.satisfies(record.no, &subqueue.requirements)
     }
 }
 

@@ -92,6 +92,7 @@ impl View<'_> {
         let request = self.state.request_of(self.id);
         let is_suitable = |forager: &&Forager| {
             self.unmet_requirement(forager).is_none()
+                && self.state.has_secrets(forager.no, shape.secrets(self.id.node))
                 && request.as_ref().is_none_or(|request| self.state.could_hold(forager.no, request))
         };
         lost.retain(is_suitable);
@@ -103,6 +104,9 @@ impl View<'_> {
         there.retain(|forager| self.state.meets(forager.no, requires));
         if let Some(requires) = requires.filter(|_| there.is_empty()) {
             return Reason::NoForagerWithLabels { tool: name.clone(), requires: Labels::clone(requires) };
+        }
+        if let Some(reason) = self.lacks_secrets(&mut there, None) {
+            return reason;
         }
         let lacks_store = |forager: &&Forager| self.unmet_requirement(forager) == Some(Obstacle::LacksStore);
         if there.iter().any(lacks_store) && !there.iter().any(|forager| self.has_file_support(forager)) {
@@ -147,6 +151,12 @@ impl View<'_> {
             None => Some(Obstacle::Unknown),
             Some(forager) if !forager.tools.contains(&tool) => Some(Obstacle::LacksTool),
             Some(forager) => {
+                if !forager.lost
+                    && self.unmet_requirement(forager).is_none()
+                    && let Some(reason) = self.lacks_secrets(&mut vec![forager], Some(pin))
+                {
+                    return reason;
+                }
                 let obstacle = self.obstacle(forager, tool);
                 if obstacle == Some(Obstacle::Full)
                     && let Some(reason) =
@@ -160,7 +170,15 @@ impl View<'_> {
         obstacle.map_or(Reason::AboutToBeAssigned, |obstacle| Reason::PinNotMet { forager: pin.clone(), obstacle })
     }
 
-    /// The first thing that the instance needs and the forager lacks, apart from the tool and resources.
+    /// Keeps the foragers that have the node's secrets, and returns the reason if there are none.
+    fn lacks_secrets(&self, foragers: &mut Vec<&Forager>, pin: Option<&Name>) -> Option<Reason> {
+        let secrets = self.graph.shape().secrets(self.id.node);
+        let missing = secrets.missing_from(foragers.iter().map(|forager| self.state.forager_secrets(forager.no)));
+        foragers.retain(|forager| self.state.has_secrets(forager.no, secrets));
+        Some(Reason::NoForagerWithSecrets { pin: pin.cloned(), missing: missing? })
+    }
+
+    /// The first thing that the instance needs and the forager lacks, apart from the tool, secrets and resources.
     fn unmet_requirement(&self, forager: &Forager) -> Option<Obstacle> {
         if self.state.is_too_old_for(forager.no, self.id) {
             return Some(Obstacle::Outdated);

@@ -1,6 +1,6 @@
 //! The reasons that an explanation can give.
 
-use antfarm_model::{CostClass, EffectClass, Fence, Labels, Name, Rate, Span, WallTime, When};
+use antfarm_model::{CostClass, EffectClass, Fence, Labels, MissingSecrets, Name, Rate, Span, WallTime, When};
 
 use crate::command::Blocker;
 use crate::state::{CancelReason, InstanceState, RejectReason};
@@ -259,6 +259,13 @@ pub enum Reason {
         /// The path of the instance for which that forager keeps resources free, if any.
         reserved_for: Option<String>,
     },
+    /// No forager that could otherwise run the node has all of its secrets.
+    NoForagerWithSecrets {
+        /// The forager that the node is pinned to.
+        pin: Option<Name>,
+        /// The secrets.
+        missing: MissingSecrets,
+    },
 }
 
 /// Why an instance was cancelled or skipped.
@@ -358,6 +365,7 @@ impl Reason {
             Self::RateLimited { .. } => "rate_limited",
             Self::GraphAtLimit { .. } | Self::GraphBlocked { .. } => "graph_at_limit",
             Self::NoForagerWithLabels { .. } => "no_forager_with_labels",
+            Self::NoForagerWithSecrets { .. } => "no_forager_with_secrets",
             Self::NoForagerWithStore { .. } => "no_forager_with_store",
             Self::FairShare { .. } => "fair_share",
             Self::AboutToBeAssigned => "about_to_be_assigned",
@@ -402,6 +410,7 @@ impl Reason {
             | Self::ToolBlocked { .. }
             | Self::GraphBlocked { .. }
             | Self::NoForagerWithLabels { .. }
+            | Self::NoForagerWithSecrets { .. }
             | Self::NoForagerWithStore { .. }
             | Self::FairShare { .. }
             | Self::AboutToBeAssigned

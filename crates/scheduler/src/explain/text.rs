@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use antfarm_model::{EffectClass, Fence, Name, SHELL_TOOL, Span, When};
+use antfarm_model::{EffectClass, Fence, MissingSecrets, Name, SHELL_TOOL, Span, When};
 
 use super::reason::{Cause, Obstacle, Reason};
 use super::words::{Plural, RoundedSpan};
@@ -68,6 +68,7 @@ impl fmt::Display for Reason {
                 write!(f, "no forager with the tool {tool} has the required labels:")?;
                 requires.iter().try_for_each(|(name, value)| write!(f, " {name}={value:?}"))
             }
+            Self::NoForagerWithSecrets { pin, missing } => no_secrets(f, pin.as_ref(), missing),
             Self::NoForagerWithStore { tool, has_store } => no_store(f, tool, *has_store),
             Self::FairShare { class, open, others } => {
                 let (others, open) = (Plural(*others, "other graph"), Plural(*open as usize, "open attempt"));
@@ -127,6 +128,13 @@ fn no_forager_with(f: &mut fmt::Formatter<'_>, tool: &Name, lost: &[Name]) -> fm
     }
     let names = lost.iter().map(Name::as_str).collect::<Vec<_>>().join(", ");
     if lost.is_empty() { Ok(()) } else { write!(f, " any more (lost: {names})") }
+}
+
+fn no_secrets(f: &mut fmt::Formatter<'_>, pin: Option<&Name>, missing: &MissingSecrets) -> fmt::Result {
+    match pin {
+        Some(forager) => write!(f, "it is pinned to forager {forager}, which does not have {missing}"),
+        None => write!(f, "no forager that could run it has {missing}"),
+    }
 }
 
 fn no_store(f: &mut fmt::Formatter<'_>, tool: &Name, has_store: bool) -> fmt::Result {
@@ -189,6 +197,7 @@ impl Explanation {
             Reason::NoForagerWithLabels { .. } => {
                 "set them under `[labels]` on a forager with the tool and restart it".into()
             }
+            Reason::NoForagerWithSecrets { missing, .. } => missing.remedy(),
             Reason::NoForagerWithStore { has_store, .. } => {
                 let whose = if *has_store { "a forager with the tool" } else { "the queens" };
                 format!("set or correct `[store]` on {whose}, or repair the store; `antfarm store status` shows why")

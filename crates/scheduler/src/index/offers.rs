@@ -1,14 +1,14 @@
-//! Finds the foragers that match a subqueue's pin, labels, files and named resources, without visiting the others.
+//! Finds the foragers that match a subqueue's pin, requirements and named resources, without visiting the others.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use antfarm_model::{ForagerNo, Labels, Name, StoreMarker};
+use antfarm_model::{ForagerNo, Labels, Name, SecretNames, StoreMarker};
 
 use super::forager_set::{ForagerSet, leave};
 use super::subqueues::SubqueueId;
 use crate::collections::of_map;
-use crate::state::{Core, FileSupport, ForagerCapacity, ForagerRecord};
+use crate::state::{Core, FileSupport, ForagerCapacity, ForagerRecord, Requirements};
 
 /// An inverted index of the foragers' properties. It ignores their state and load, and so rarely changes.
 #[derive(Debug, Default, PartialEq)]
@@ -33,6 +33,7 @@ pub(super) enum Property {
     Label(Name, String),
     Files(FileSupport),
     Resource(Name),
+    Secret(String),
 }
 
 #[derive(Debug, PartialEq)]
@@ -40,11 +41,12 @@ struct Offer {
     name: Name,
     labels: Option<Arc<Labels>>,
     files: FileSupport,
+    secrets: SecretNames,
     capacity: Option<Arc<ForagerCapacity>>,
 }
 
 impl Offers {
-    /// Notes that a forager was registered or removed, or that its labels, protocol, store or capacity may have changed.
+    /// Notes that a forager was registered or removed, or that its properties may have changed.
     pub(crate) fn touch(&mut self, forager: ForagerNo) {
         self.touched.push(forager);
     }
@@ -85,17 +87,25 @@ impl Offers {
 impl Property {
     pub(super) fn needed_by(subqueue: &SubqueueId) -> impl Iterator<Item = Self> {
         let resources = subqueue.size.iter().flat_map(|size| size.names().iter().cloned());
+        let Requirements { labels: required, files, secrets: names } = &subqueue.requirements;
         (subqueue.pin.iter().cloned().map(Self::Name))
-            .chain(labels(subqueue.requires.as_deref()))
+            .chain(labels(required.as_deref()))
+            .chain(secrets(names))
             .chain(resources.map(Self::Resource))
-            .chain((subqueue.files != FileSupport::None).then_some(Self::Files(subqueue.files)))
+            .chain((*files != FileSupport::None).then_some(Self::Files(*files)))
     }
 }
 
 impl Offer {
     fn of(record: &ForagerRecord, store: Option<StoreMarker>) -> Self {
         let (labels, capacity) = (record.labels.clone(), record.capacity.clone());
-        Self { name: record.name.clone(), labels, files: record.file_support(store), capacity }
+        Self {
+            name: record.name.clone(),
+            labels,
+            files: record.file_support(store),
+            secrets: record.secrets.clone(),
+            capacity,
+        }
     }
 
     fn properties(&self) -> impl Iterator<Item = Property> {
@@ -103,10 +113,15 @@ impl Offer {
         let resources = self.capacity.iter().flat_map(|capacity| capacity.resources.named.keys().cloned());
         (labels(self.labels.as_deref()).chain(files.map(Property::Files)))
             .chain(resources.map(Property::Resource))
+            .chain(secrets(&self.secrets))
             .chain([Property::Name(self.name.clone())])
     }
 }
 
 fn labels(labels: Option<&Labels>) -> impl Iterator<Item = Property> {
     labels.into_iter().flatten().map(|(name, value)| Property::Label(name.clone(), value.clone()))
+}
+
+fn secrets(names: &SecretNames) -> impl Iterator<Item = Property> {
+    names.as_slice().iter().cloned().map(Property::Secret)
 }

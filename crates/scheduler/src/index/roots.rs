@@ -38,13 +38,12 @@ impl Roots {
 impl ReadyQueues {
     /// Queues the roots of a new graph without requests or cost classes of its own. O(log n) for each queue.
     pub(crate) fn add_roots(&mut self, graph: GraphNo, shape: &Shape, roots: Roots) {
-        for ((tool, pin, requires, files, deadline), bucket) in roots.0 {
+        for ((tool, pin, requirements, deadline), bucket) in roots.0 {
             let tool = &shape.tools()[tool as usize];
             let subqueue = SubqueueId {
                 tool: tool.tool,
                 pin,
-                requires,
-                files,
+                requirements,
                 capped: shape.max_parallel().map(|_| graph),
                 size: None,
             };

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 use std::sync::Arc;
 
-use antfarm_model::{CostClass, GraphNo, Labels, Name, NodeNo, ToolNo, WallTime};
+use antfarm_model::{CostClass, GraphNo, Name, NodeNo, ToolNo, WallTime};
 
 use super::needs::Needs;
 use super::offers::OfferChange;
@@ -12,15 +12,14 @@ use super::pools::{PoolId, PoolInputs, Pools, Priority};
 use super::ready::Bucket;
 use super::size::{SizeClass, SizeMap};
 use crate::collections::of_map;
-use crate::state::{FileSupport, InstanceId, Shape};
+use crate::state::{InstanceId, Requirements, Shape};
 
 /// Identifies a subqueue: the ready instances that the same foragers may run, under the same limits.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct SubqueueId {
     pub(crate) tool: ToolNo,
     pub(crate) pin: Option<Name>,
-    pub(crate) requires: Option<Arc<Labels>>,
-    pub(crate) files: FileSupport,
+    pub(crate) requirements: Requirements,
     /// The instances' graph if it has `max_parallel`; such a graph gets subqueues of its own.
     pub(crate) capped: Option<GraphNo>,
     /// `None` for instances without a request.
@@ -33,8 +32,7 @@ impl SubqueueId {
         Self {
             tool: shape.tool(node).tool,
             pin: shape.pin_and_deadline(node).0.cloned(),
-            requires: shape.requires(node).cloned(),
-            files: shape.file_support(node),
+            requirements: shape.requirements(node),
             capped: shape.max_parallel().map(|_| graph),
             size: shape.request(node).as_ref().map(SizeClass::of),
         }
@@ -42,7 +40,7 @@ impl SubqueueId {
 
     /// A range bound that sorts before all other subqueues of the tool.
     pub(super) const fn first_of(tool: ToolNo) -> Self {
-        Self { tool, pin: None, requires: None, files: FileSupport::None, capped: None, size: None }
+        Self { tool, pin: None, requirements: Requirements::NONE, capped: None, size: None }
     }
 }
 

@@ -3,11 +3,11 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use antfarm_model::{Elapsed, ForagerNo, Labels, ProtocolLevel, Span, ToolNo};
+use antfarm_model::{Elapsed, ForagerNo, Labels, ProtocolLevel, SecretNames, Span, ToolNo};
 
 use super::State;
 use crate::levels::Capability;
-use crate::state::{Absence, FileSupport, Forager, ForagerState, GraphRecord, InstanceId};
+use crate::state::{Absence, FileSupport, Forager, ForagerState, GraphRecord, InstanceId, Requirements};
 
 impl State {
     /// How long an instance's attempts may outlive their forager's lease.
@@ -25,6 +25,13 @@ impl State {
     /// The recorded labels of a forager, if it has any.
     pub fn forager_labels(&self, forager: ForagerNo) -> Option<&Labels> {
         self.forager_record(forager)?.labels.as_deref()
+    }
+
+    /// The recorded names of the secrets that a forager has.
+    #[doc(hidden)]
+    pub fn forager_secrets(&self, forager: ForagerNo) -> &SecretNames {
+        static NONE: SecretNames = SecretNames::NONE;
+        self.forager_record(forager).map_or(&NONE, |record| &record.secrets)
     }
 
     /// Whether the forager chose its current prefetch depth itself, rather than taking it from its configuration.
@@ -45,6 +52,18 @@ impl State {
             let labels = self.forager_labels(forager);
             labels.is_some_and(|labels| requires.iter().all(|(name, value)| labels.get(name) == Some(value)))
         })
+    }
+
+    /// Whether a forager has all of these secrets.
+    #[doc(hidden)]
+    pub fn has_secrets(&self, forager: ForagerNo, secrets: &SecretNames) -> bool {
+        secrets.is_empty() || secrets.is_subset(self.forager_secrets(forager))
+    }
+
+    pub(crate) fn satisfies(&self, forager: ForagerNo, Requirements { labels, files, secrets }: &Requirements) -> bool {
+        self.meets(forager, labels.as_ref())
+            && self.supports_files(forager, *files)
+            && self.has_secrets(forager, secrets)
     }
 
     /// Whether an instance needs a higher protocol level than the forager has.

@@ -33,8 +33,7 @@ impl State {
             other.tools.contains(&tool.tool)
                 && other.class_slots[tool.class.index()] != Some(0)
                 && shape.pin_and_deadline(id.node).0.is_none_or(|pin| *pin == other.name)
-                && self.meets(other.no, shape.requires(id.node))
-                && self.supports_files(other.no, shape.file_support(id.node))
+                && self.satisfies(other.no, &shape.requirements(id.node))
                 && request.as_ref().is_none_or(|request| capacity().is_some_and(|it| request.fits(&it.resources)))
                 && !self.is_too_old_for(other.no, id)
         };

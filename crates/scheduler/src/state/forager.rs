@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use antfarm_model::{
     CostClass, Elapsed, Epoch, Fence, ForagerNo, GraphNo, Incarnation, Labels, Name, NodeNo, ProtocolLevel,
-    StoreMarker, ToolNo, WallTime,
+    SecretNames, StoreMarker, ToolNo, WallTime,
 };
 use serde::{Deserialize, Serialize};
 
@@ -101,6 +101,8 @@ pub(crate) struct ForagerRecord {
     pub(crate) protocol: Option<ProtocolLevel>,
     /// The forager's labels; `None` if it has none.
     pub(crate) labels: Option<Arc<Labels>>,
+    /// The secrets that the current incarnation has.
+    pub(crate) secrets: SecretNames,
     /// The tools that the forager prefetches, if it chooses its prefetch depth itself. A configured depth applies to
     /// all tools.
     pub(crate) prefetch_tools: Option<Arc<BTreeSet<ToolNo>>>,
@@ -135,7 +137,16 @@ pub(crate) enum Absence {
 
 impl From<Forager> for ForagerRecord {
     fn from(forager: Forager) -> Self {
-        Self { forager, protocol: None, labels: None, prefetch_tools: None, absence: None, files: None, capacity: None }
+        Self {
+            forager,
+            protocol: None,
+            labels: None,
+            secrets: SecretNames::NONE,
+            prefetch_tools: None,
+            absence: None,
+            files: None,
+            capacity: None,
+        }
     }
 }
 

@@ -39,6 +39,7 @@ fn of_forager(forager: &ForagerRecord) -> usize {
     let sets = forager.prefetch_tools.iter().chain([&forager.tools]);
     let tools: usize = sets.map(|tools| of_shared::<BTreeSet<ToolNo>>() + of_set(tools)).sum();
     of_shared::<ForagerRecord>()
+        + forager.secrets.bytes()
         + forager.labels.as_deref().map_or(0, label_bytes)
         + forager.capacity.as_deref().map_or(0, |capacity| COUNTERS + capacity.resources.bytes())
         + of_text(forager.name.as_str())

@@ -8,6 +8,7 @@ mod lookups;
 mod outline;
 mod packed;
 mod part;
+mod requirements;
 mod spec;
 mod tools;
 
@@ -34,6 +35,7 @@ pub(crate) use kind::Anchor;
 pub(crate) use lookups::Scheduled;
 pub(crate) use outline::{Outline, QueueKey};
 pub(crate) use packed::Successor;
+pub(crate) use requirements::Requirements;
 pub use spec::NodeSpec;
 pub(crate) use tools::ToolUse;
 
@@ -200,7 +202,7 @@ impl Shape {
     }
 
     /// The submitted nodes that require labels. O(nodes) if there are any, else O(kinds).
-    pub(crate) fn requirements(&self) -> impl Iterator<Item = (NodeNo, Arc<Labels>)> {
+    pub(crate) fn required_labels(&self) -> impl Iterator<Item = (NodeNo, Arc<Labels>)> {
         let nodes = if self.root.kinds.iter().any(|kind| kind.requires.is_some()) { self.root.len() } else { 0 };
         (0..).map(NodeNo).take(nodes).filter_map(|node| Some((node, Arc::clone(self.requires(node)?))))
     }

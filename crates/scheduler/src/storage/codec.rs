@@ -25,7 +25,7 @@ mod v4;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use antfarm_model::{Constraints, Control, FeatureLevel, GraphDefinition, NodeNo};
+use antfarm_model::{Constraints, Control, FeatureLevel, GraphDefinition, NodeNo, NodeOptions, Unsound};
 use serde::de::DeserializeOwned;
 use serde::{Serialize, Serializer};
 
@@ -39,10 +39,10 @@ use v1::snapshot::{InstanceV1, NodeProgressV1, RecordV1};
 use v2::workflow::{ConstraintsV2, ControlV2, ControlsV2, GateV2, WorkflowV2};
 use v2::{CommandV2, EntryV2, RecordV2};
 use v3::files::GraphFilesV3;
-use v3::flow::{GateV3, GraphFlowV3};
+use v3::flow::{GateV3, GraphFlowV3, NodeOptionsV3};
 use v3::instance::InstanceV3;
 use v3::{CommandV3, EntryV3, RecordV3};
-use v4::{CommandV4, EntryV4, RecordV4};
+use v4::{CommandV4, EntryV4, NodeOptionsV4, RecordV4};
 
 /// The type tag in a blob's header. Variants are appended, never renumbered.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -58,7 +58,7 @@ enum Kind {
 pub(crate) struct GraphFormat(u16);
 
 impl GraphFormat {
-    const LATEST: Self = Self(3);
+    const LATEST: Self = Self(4);
 
     /// The format version of the graph that starts with these bytes. Without a graph header, returns 1; decoding then
     /// fails at every feature level.
@@ -125,12 +125,11 @@ pub(crate) fn encode_workflow(
 
 fn encode_graph(graph: &GraphDefinition, controls: &ControlsV2, constraints: &Constraints) -> Vec<u8> {
     let plain = GraphV1::borrowed(graph);
-    if graph.bundle.is_some() || graph.uses_store() || graph.has_options() {
-        encode(
-            Kind::Graph,
-            3,
-            &((plain, controls, ConstraintsV2::freeze(constraints)), GraphFilesV3::of(graph), GraphFlowV3::of(graph)),
-        )
+    let with_files = |plain| ((plain, controls, ConstraintsV2::freeze(constraints)), GraphFilesV3::of(graph));
+    if graph.uses_secrets() {
+        encode(Kind::Graph, 4, &(with_files(plain), GraphFlowV3::<NodeOptionsV4>::of(graph)))
+    } else if graph.bundle.is_some() || graph.uses_store() || graph.has_options() {
+        encode(Kind::Graph, 3, &(with_files(plain), GraphFlowV3::<NodeOptionsV3>::of(graph)))
     } else if controls.is_empty() && constraints.is_empty() {
         encode(Kind::Graph, 1, &plain)
     } else {
@@ -141,16 +140,25 @@ fn encode_graph(graph: &GraphDefinition, controls: &ControlsV2, constraints: &Co
 /// Decodes a graph without validating it.
 #[doc(hidden)]
 pub fn decode_graph(bytes: &[u8]) -> Result<GraphDefinition, Refusal> {
-    let workflow = |(graph, controls, constraints): WorkflowV2| graph.thaw().with(controls.thaw(), constraints.thaw());
     let decode = |blob: Blob<'_>| match blob.version {
         1 => blob.decode::<GraphV1>().map(|graph| Ok(graph.thaw())),
-        2 => blob.decode().map(workflow),
-        3 => blob.decode().and_then(|(graph, files, flow): (WorkflowV2, GraphFilesV3, GraphFlowV3)| {
-            workflow(graph).map(|graph| flow.add_to(files.add_to(graph)?)).transpose().ok_or_else(|| blob.malformed())
-        }),
+        2 => blob.decode().map(thaw_workflow),
+        3 => decode_with_options::<NodeOptionsV3>(&blob),
+        4 => decode_with_options::<NodeOptionsV4>(&blob),
         found => Err(CodecError::UnknownVersion { found, known: GraphFormat::LATEST.0 }),
     };
     Blob::parse(Kind::Graph, bytes).and_then(decode).map_err(Refusal::BadGraph)?.map_err(Refusal::UnsoundGraph)
+}
+
+fn thaw_workflow((graph, controls, constraints): WorkflowV2) -> Result<GraphDefinition, Unsound> {
+    graph.thaw().with(controls.thaw(), constraints.thaw())
+}
+
+fn decode_with_options<Options: Frozen<NodeOptions> + DeserializeOwned>(
+    blob: &Blob<'_>,
+) -> Result<Result<GraphDefinition, Unsound>, CodecError> {
+    let (graph, files, flow): (WorkflowV2, GraphFilesV3, GraphFlowV3<Options>) = blob.decode()?;
+    thaw_workflow(graph).map(|graph| flow.add_to(files.add_to(graph)?)).transpose().ok_or_else(|| blob.malformed())
 }
 
 impl GraphSource {

@@ -76,7 +76,7 @@ fn an_unknown_format_version_is_refused_in_entries_snapshots_and_graphs() {
     assert_eq!(loaded.err(), Some(LoadError::BadRecord { number: 0, error: unknown.clone() }));
     let check = |command| entry(vec![command]).check_supported(FeatureLevel::LATEST);
     assert_eq!(check(Command::RaiseFeatureLevel { level: FeatureLevel(5) }), Err(unknown));
-    for version in [4, 5] {
+    for version in [5, 6] {
         let bytes: Arc<[u8]> = [3, version, 0, 9].into();
         let upload = |part| Command::Upload { upload: 1, part, bytes: bytes.clone(), parts: 2 };
         for command in [Command::Submit(GraphSource::Inline(bytes.clone())), upload(0)] {

@@ -61,6 +61,7 @@ mod round_robin;
 mod run_options;
 mod scheduled_runs;
 mod schedules;
+mod secrets;
 mod settings;
 mod speculation;
 mod submissions;

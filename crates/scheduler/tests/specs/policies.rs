@@ -1,10 +1,11 @@
 //! A cluster at feature level 2, for the specifications of limits, placement and order.
 
 use antfarm_model::{
-    CostClass, EffectClass, FeatureLevel, ForagerNo, Limits, Order, Placement, Rate, Span, ToolLimits,
+    CostClass, EffectClass, FeatureLevel, ForagerNo, Limits, Order, Placement, Rate, SecretNames, Span, ToolLimits,
 };
 use antfarm_scheduler::{
-    AttemptId, AttemptOutcome, Command, InFlight, LeaseCommand, LoadError, Registration, Settings, State, Tool,
+    AttemptId, AttemptOutcome, Command, InFlight, LeaseCommand, LoadError, Refusal, Registration, Reply, Settings,
+    State, Tool,
 };
 
 use crate::cluster::{Cluster, manifest, name};
@@ -54,6 +55,13 @@ impl Cluster {
         let incarnation = self.incarnation(forager);
         self.apply_one(Command::Lease(LeaseCommand::SetLabels { forager, incarnation, labels }))
             .expect("it is registered");
+    }
+
+    /// Records the names of a forager's secrets, which needs feature level 4.
+    pub(crate) fn give_secrets(&mut self, forager: ForagerNo, names: &[&str]) -> Result<Reply, Refusal> {
+        let secrets = SecretNames::new(names.iter().copied()).expect("they are valid");
+        let incarnation = self.incarnation(forager);
+        self.apply_one(Command::Lease(LeaseCommand::SetSecrets { forager, incarnation, secrets }))
     }
 
     /// Submits a graph whose node `a` is an array.

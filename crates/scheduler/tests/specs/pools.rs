@@ -1,4 +1,4 @@
-//! Decisions skip the work that cannot be placed, and find it again when foragers, labels or limits change.
+//! Decisions skip the work that cannot be placed, and find it again when foragers, labels, secrets or limits change.
 //!
 //! The fixture compares each decision with one that visits every subqueue, and each index with a rebuilt one.
 
@@ -17,6 +17,7 @@ use crate::restores::restored;
 const ORDERS: [Order; 2] = [Order::Deadline, Order::Fair];
 const FORAGERS: [&str; 3] = ["x", "y", "z"];
 const LABELS: [(&str, &str); 2] = [("gpu", "a"), ("zone", "b")];
+const SECRETS: [&str; 2] = ["A", "B"];
 const CAPACITIES: [&str; 3] = ["cpus=2,memory=4GiB", "cpus=4,memory=1GiB,seats=1", "cpus=4,memory=8GiB,seats=2"];
 const NEEDS: [&str; 12] = [
     "",
@@ -52,7 +53,8 @@ impl Choices {
 
 fn register(cluster: &mut Cluster, forager: &str, tools: &[&str], prefetch: u32) -> ForagerNo {
     let former = cluster.state.forager_named(forager).map(|record| record.incarnation);
-    let registration = Registration { former, prefetch, ..Cluster::registration(forager, 2, tools) };
+    let tools = [tools, &[SHELL_TOOL]].concat();
+    let registration = Registration { former, prefetch, ..Cluster::registration(forager, 2, &tools) };
     cluster.register(registration).expect("it has the journal")
 }
 
@@ -83,6 +85,11 @@ fn finish(cluster: &mut Cluster, skip: usize, most: usize) {
     in_flight.add(0, &cluster.state, &commands);
     cluster.heartbeat_all();
     commands.extend(cluster.decisions(&in_flight));
+    for command in &commands {
+        let Command::Assign { forager, instances, .. } = command else { continue };
+        let used = cluster.state.graph(instances.graph).expect("it has ready work").shape().secrets(instances.node);
+        assert!(used.is_subset(cluster.state.forager_secrets(*forager)), "{command:?}");
+    }
     cluster.apply(commands);
 }
 
@@ -105,6 +112,18 @@ fn perform(cluster: &mut Cluster, kind: u8, choose: &mut Choices) {
         16 => cluster.set_policies(choose.of(&ORDERS), choose.of(&[Placement::Spread, Placement::LeastLoaded])),
         17 => cluster.fail_over(),
         18 => cluster.now.elapsed = cluster.now.elapsed.plus(Span(700)),
+        28 => drop(cluster.apply_one(Command::RaiseFeatureLevel { level: FeatureLevel::V4 })),
+        // Below feature level 4, these two are refused.
+        29..=31 => {
+            let (secrets, needs) = (choose.of(&["A", "B", "A, B"]), choose.of(&NEEDS));
+            let node = format!("run: x, array: {{count: 3}}, secrets: [{secrets}], {needs}");
+            drop(cluster.submit(&format!("{{id: g{graphs}, nodes: {{a: {{{node}}}}}}}")));
+        }
+        32..=34 => {
+            let names = choose.of(&[&SECRETS[..], &SECRETS[..1], &SECRETS[1..], &[]]);
+            let forager = cluster.state.forager_named(choose.of(&FORAGERS)).map(|record| record.no);
+            drop(forager.map(|forager| cluster.give_secrets(forager, names)));
+        }
         _ => finish(cluster, choose.of(&[0, 1, 3]), choose.of(&[0, 1, 2, 9])),
     }
 }
@@ -113,9 +132,9 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 24, max_shrink_iters: 200, ..ProptestConfig::default() })]
 
     #[test]
-    fn changing_foragers_labels_and_limits_strands_no_work(
+    fn changing_foragers_labels_secrets_and_limits_strands_no_work(
         order in prop::sample::select(&ORDERS[..]),
-        steps in prop::collection::vec((0..28_u8, any::<usize>()), 20..120),
+        steps in prop::collection::vec((0..35_u8, any::<usize>()), 25..150),
     ) {
         let mut cluster = cluster(order);
         for (kind, choices) in steps {
@@ -128,6 +147,7 @@ proptest! {
         for forager in FORAGERS {
             let forager = register(&mut cluster, forager, &TOOLS, 2);
             cluster.label(forager, &LABELS);
+            drop(cluster.give_secrets(forager, &SECRETS));
             cluster.offer(forager, CAPACITIES[2]);
         }
         finish(&mut cluster, 0, usize::MAX);

@@ -60,6 +60,7 @@ impl From<Refusal> for Problem {
             | Refusal::NoSuchToolThere
             | Refusal::PinnedElsewhere
             | Refusal::LabelsNotMet
+            | Refusal::SecretsNotThere
             | Refusal::NoStoreThere
             | Refusal::NoResources
             | Refusal::NotAnApproval

@@ -68,10 +68,10 @@ pub(crate) async fn put(
     let (may_expand, _room) = (document::may_expand(&body), api.reserve_for_document(&body).await?);
     let read = move || read(&body, &options, &limits, &tools, now);
     let read = if may_expand { api.run_with_parse_permit(read).await? } else { api.shared.env.blocking(read).await };
-    let Checked { schedule, mut warnings, producer, level_3_feature, requests, approvers } =
+    let Checked { schedule, mut warnings, producer, newest_feature, requests, approvers } =
         read.map_err(Problem::invalid)?;
-    if let Some(feature) = level_3_feature {
-        api.require_level(FeatureLevel::V3, &feature).await?;
+    if let Some((level, feature)) = newest_feature {
+        api.require_level(level, &feature).await?;
     }
     let about_timing = antfarm_calendar::warnings(&schedule.timing, &schedule.timezone, now);
     warnings.extend(api.approver_warnings(&approvers));
@@ -153,8 +153,8 @@ struct Checked {
     requests: Requests,
     /// The first node with `outputs`.
     producer: Option<Name>,
-    /// Describes text in the schedule that an older leader could not parse.
-    level_3_feature: Option<String>,
+    /// Describes text in the schedule that an older leader could not parse, with the level that it needs.
+    newest_feature: Option<(FeatureLevel, String)>,
     approvers: Approvers,
 }
 
@@ -193,16 +193,16 @@ fn read(
     if bytes > most {
         return Err(invalid(format!("the schedule takes {bytes} bytes, more than {most}, half of limits.entry_bytes")));
     }
-    let level_3_feature = match antfarm_calendar::basic_spelling(&schedule.timing) {
-        Some(basic) => Some(format!("this spelling of the cron expression (write {basic:?} instead)")),
-        None => schedule.level_3_field(limits).map(|field| format!("`{field}` in a schedule")),
-    };
+    let spelling = antfarm_calendar::basic_spelling(&schedule.timing)
+        .map(|basic| (FeatureLevel::V3, format!("this spelling of the cron expression (write {basic:?} instead)")));
+    let field = schedule.newest_field(limits).map(|(level, field)| (level, format!("`{field}` in a schedule")));
+    let newest_feature = field.into_iter().chain(spelling).max_by_key(|(level, _)| *level);
     let warnings = [file.graph_warnings(), graph.warnings(time.at)].concat();
     Ok(Checked {
         schedule,
         warnings,
         producer: first_producer(&graph),
-        level_3_feature,
+        newest_feature,
         requests: Requests::of(&graph),
         approvers: Approvers::of(&graph),
     })

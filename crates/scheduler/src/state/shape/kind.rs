@@ -3,7 +3,9 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use antfarm_model::{Args, ForEach, Labels, Name, NodeDefinition, Resources, RunOptions, Span, WallTime, When};
+use antfarm_model::{
+    Args, ForEach, Labels, Name, NodeDefinition, Resources, RunOptions, SecretNames, Span, WallTime, When,
+};
 
 /// A node's properties other than its name, arguments and dependencies.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -16,6 +18,7 @@ pub(super) struct Kind {
     pub(super) retries: Option<u32>,
     pub(super) pin: Option<Name>,
     pub(super) requires: Option<Arc<Labels>>,
+    pub(super) secrets: SecretNames,
     pub(super) resources: Option<Arc<Resources>>,
     pub(super) run: RunOptions,
     pub(super) array: Option<u32>,
@@ -56,6 +59,7 @@ impl Kind {
             retries: node.retries,
             pin: node.pin.clone(),
             requires: node.requires.clone(),
+            secrets: node.secrets().clone(),
             resources: node.options.as_ref().and_then(|options| options.resources.clone()),
             run: node.options.as_ref().map(|options| options.run).unwrap_or_default(),
             array: node.array,

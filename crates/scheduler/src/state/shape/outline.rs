@@ -3,18 +3,18 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use antfarm_model::{GraphDefinition, Labels, Name, NodeNo, WallTime};
+use antfarm_model::{GraphDefinition, Name, NodeNo, WallTime};
 
 use super::builder::Builder;
-use super::{Anchor, Children, FileSupport, GraphSpec, Shape, ToolUse};
+use super::{Anchor, Children, GraphSpec, Requirements, Shape, ToolUse};
 
 /// A [`Shape`] without its tool settings, which are copied from the state at submission.
 #[derive(Debug)]
 pub(crate) struct Outline(Shape);
 
-/// Identifies a node's ready-queue bucket: the index of its tool in the graph, its pin, its required labels, what its
-/// files require, and its deadline.
-pub(crate) type QueueKey = (u32, Option<Name>, Option<Arc<Labels>>, FileSupport, Option<WallTime>);
+/// Identifies a node's ready-queue bucket: the index of its tool in the graph, its pin, its requirements and
+/// its deadline.
+pub(crate) type QueueKey = (u32, Option<Name>, Requirements, Option<WallTime>);
 
 impl Outline {
     /// Compiles a validated graph. O(n log n) in nodes and dependencies.
@@ -53,7 +53,7 @@ impl Outline {
     pub(crate) fn queue_of(&self, kind: u32) -> QueueKey {
         let kind = &self.0.root.kinds[kind as usize];
         let tool = *kind.tool.as_ref().expect("only a node with a tool is ready on submission");
-        (tool, kind.pin.clone(), kind.requires.clone(), self.0.file_support_of(kind), kind.deadline)
+        (tool, kind.pin.clone(), self.0.requirements_of(kind), kind.deadline)
     }
 
     /// Whether [`Self::queue_of`] cannot tell which nodes share a queue. A node's request and its own cost class must

@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use antfarm_model::{
     Elapsed, Epoch, Fence, FilePath, FilePattern, ForagerNo, GraphNo, Incarnation, LogIndex, MemberId, Name, NodeNo,
-    Span, ToolNo, WallTime,
+    SecretNames, Span, ToolNo, WallTime,
 };
 use serde::{Serialize, Serializer};
 
@@ -154,7 +154,7 @@ macro_rules! unchanged {
     };
 }
 
-unchanged!(bool, u8, u16, u32, u64, Arc<str>, Name, String, FilePath, FilePattern);
+unchanged!(bool, u8, u16, u32, u64, Arc<str>, Name, String, FilePath, FilePattern, SecretNames);
 unchanged!(Result<bool, Arc<str>>);
 unwrapped!(u32: ForagerNo, NodeNo, ToolNo);
 unwrapped!(u64: Elapsed, Epoch, Fence, GraphNo, Incarnation, LogIndex, MemberId, Span, WallTime);

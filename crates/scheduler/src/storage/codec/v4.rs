@@ -1,12 +1,17 @@
 //! Format version 4: the commands and snapshot records that feature level 4 adds. It may change until it is released.
 
 mod forager;
+mod node;
+
+use antfarm_model::SecretNames;
 
 use super::frozen::{Frozen, frozen, stored_enum};
 use super::v1::values::InstanceIdV1;
 use super::v3::CommandV3;
-use crate::command::{Command, Entry, FlowCommand};
-use crate::storage::snapshot::{Record, WorkflowRecord};
+use crate::command::{Command, Entry, FlowCommand, LeaseCommand};
+use crate::storage::snapshot::{FlowRecord, Record, WorkflowRecord};
+use forager::ForagerRecordV4;
+pub(super) use node::NodeOptionsV4;
 
 frozen! { struct EntryV4 for Entry { epoch: u64, wall: u64, elapsed: u64, commands: Vec<CommandV4> } }
 
@@ -14,12 +19,15 @@ stored_enum! {
     CommandV4 {
         V3(CommandV3),
         Flow(Box<FlowCommandV4>),
+        SetSecrets { forager: u32, incarnation: u64, secrets: SecretNames },
     }
 }
 
 impl Frozen<Command> for CommandV4 {
     fn fits(command: &Command) -> bool {
-        CommandV3::fits(command) || matches!(command, Command::Flow(flow) if FlowCommandV4::fits(flow))
+        CommandV3::fits(command)
+            || matches!(command, Command::Flow(flow) if FlowCommandV4::fits(flow))
+            || matches!(command, Command::Lease(LeaseCommand::SetSecrets { .. }))
     }
 
     fn freeze(command: &Command) -> Self {
@@ -28,6 +36,9 @@ impl Frozen<Command> for CommandV4 {
         {
             return Self::Flow(Frozen::freeze(flow));
         }
+        if let Command::Lease(LeaseCommand::SetSecrets { forager, incarnation, secrets }) = command {
+            return Self::SetSecrets { forager: forager.0, incarnation: incarnation.0, secrets: secrets.clone() };
+        }
         Self::V3(CommandV3::freeze(command))
     }
 
@@ -35,6 +46,11 @@ impl Frozen<Command> for CommandV4 {
         match self {
             Self::V3(older) => older.thaw(),
             Self::Flow(flow) => Command::Flow(flow.thaw()),
+            Self::SetSecrets { forager, incarnation, secrets } => Command::Lease(LeaseCommand::SetSecrets {
+                forager: forager.thaw(),
+                incarnation: incarnation.thaw(),
+                secrets,
+            }),
         }
     }
 }
@@ -50,29 +66,41 @@ frozen! {
 // The records that no older version can express.
 stored_enum! {
     RecordV4 {
-        Forager(Box<forager::ForagerV4>),
+        Forager(Box<ForagerRecordV4>),
         Repeat { node: Option<u32>, count: u32 },
+        Options(Vec<(u32, Box<NodeOptionsV4>)>),
     }
 }
 
+#[expect(clippy::wildcard_enum_match_arm, reason = "the older versions list every record")]
 impl Frozen<Record> for RecordV4 {
     fn fits(record: &Record) -> bool {
-        matches!(record, Record::Forager(forager) if forager::ForagerV4::fits(&**forager))
-            || matches!(record, Record::Workflow(WorkflowRecord::Repeat { .. }))
+        match record {
+            Record::Forager(forager) => ForagerRecordV4::fits(forager),
+            Record::Workflow(WorkflowRecord::Repeat { .. }) => true,
+            Record::Workflow(WorkflowRecord::Flow(FlowRecord::Options(nodes))) => {
+                nodes.iter().all(|(_, options)| NodeOptionsV4::fits(options))
+            }
+            _ => false,
+        }
     }
 
     fn freeze(record: &Record) -> Self {
-        if let Record::Workflow(WorkflowRecord::Repeat { node, count }) = record {
-            return Self::Repeat { node: Frozen::freeze(node), count: *count };
+        match record {
+            Record::Forager(forager) => Self::Forager(Frozen::freeze(forager)),
+            Record::Workflow(WorkflowRecord::Repeat { node, count }) => {
+                Self::Repeat { node: Frozen::freeze(node), count: *count }
+            }
+            Record::Workflow(WorkflowRecord::Flow(FlowRecord::Options(nodes))) => Self::Options(Frozen::freeze(nodes)),
+            older => unreachable!("{older:?} is not a record of format version 4"),
         }
-        let Record::Forager(forager) = record else { unreachable!("{record:?} is not a record of format version 4") };
-        Self::Forager(Frozen::freeze(forager))
     }
 
     fn thaw(self) -> Record {
         match self {
             Self::Forager(forager) => Record::Forager(forager.thaw()),
             Self::Repeat { node, count } => Record::Workflow(WorkflowRecord::Repeat { node: node.thaw(), count }),
+            Self::Options(nodes) => FlowRecord::Options(nodes.thaw()).into(),
         }
     }
 }

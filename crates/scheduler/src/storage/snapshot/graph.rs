@@ -119,7 +119,7 @@ fn instance_records(all: &Chunked<Instance>, node: Option<NodeNo>, may_repeat: b
 pub(super) fn node_records(shape: &Shape) -> impl Iterator<Item = Record> + Send + '_ {
     let controls = shape.controls().iter().map(|(node, control)| (*node, control.clone()));
     let controls = pieces(controls, |(_, control)| control.bytes()).map(WorkflowRecord::Controls);
-    let requires = pieces(shape.requirements(), |(_, labels)| label_bytes(labels)).map(WorkflowRecord::Requires);
+    let requires = pieces(shape.required_labels(), |(_, labels)| label_bytes(labels)).map(WorkflowRecord::Requires);
     let added = controls.chain(shape.max_parallel().map(WorkflowRecord::MaxParallel)).chain(requires);
     let files = pieces(shape.nodes_with_files(), |(_, files)| files_bytes(files)).map(WorkflowRecord::Files);
     let added = added

@@ -75,9 +75,17 @@ frozen! {
 /// Stores only the fields that version 1 has. Separate records store the others.
 impl Frozen<ForagerRecord> for ForagerV1 {
     fn fits(record: &ForagerRecord) -> bool {
-        let ForagerRecord { forager, protocol: _, labels: _, prefetch_tools: _, absence: _, files: _, capacity: _ } =
-            record;
-        Self::fits(forager)
+        let ForagerRecord {
+            forager,
+            protocol: _,
+            labels: _,
+            secrets,
+            prefetch_tools: _,
+            absence: _,
+            files: _,
+            capacity: _,
+        } = record;
+        Self::fits(forager) && secrets.is_empty()
     }
 
     fn freeze(record: &ForagerRecord) -> Self {

@@ -22,6 +22,7 @@ frozen! {
         SetLabels { forager: u32, incarnation: u64, labels: LabelsV2 },
         SetPrefetch { forager: u32, incarnation: u64, depth: u32, tools: Vec<Name> },
     }
+    except LeaseCommand::SetSecrets { .. }
 }
 
 frozen! {

@@ -50,6 +50,7 @@ frozen! {
         resources: Option<Box<super::resources::ResourcesV3>>,
         run: RunOptionsV3,
     }
+    except secrets
 }
 
 frozen! {
@@ -71,6 +72,7 @@ frozen! {
 
 frozen! {
     struct SubGraphV3 for SubGraph { document: Arc<str>, tools: Vec<Name>, imports: Vec<(Name, u32)>, uses_store: bool }
+    except uses_secrets
 }
 
 frozen! {
@@ -101,16 +103,16 @@ frozen! { enum StageV3 for Stage { None, Evaluating, Starting, InChild, Asking, 
 frozen! { enum ConditionV3 for ConditionState { Unknown, Evaluating, Known(verdict: bool), PerItem { bytes: u32 } } }
 frozen! { struct GateV3 for Gate { pending: u32, failures: Vec<(u32, u32)>, condition: ConditionV3 } }
 
-/// What a graph of version 3 stores after its files.
+/// What a graph of version 3 stores after its files. Later versions have another form of the nodes' options.
 #[derive(Serialize, Deserialize)]
-pub(in crate::storage) struct GraphFlowV3 {
+pub(in crate::storage) struct GraphFlowV3<Options> {
     on_cancel: OnCancelV3,
     result: Option<ArgsV1>,
-    nodes: Vec<(u32, Box<NodeOptionsV3>)>,
+    nodes: Vec<(u32, Box<Options>)>,
 }
 
-impl GraphFlowV3 {
-    pub(in crate::storage) fn of(graph: &GraphDefinition) -> Self {
+impl<Options: Frozen<NodeOptions>> GraphFlowV3<Options> {
+    pub(in crate::storage::codec) fn of(graph: &GraphDefinition) -> Self {
         let nodes = graph.numbered().filter_map(|(no, node)| Some((no.0, Frozen::freeze(node.options.as_ref()?))));
         Self {
             on_cancel: Frozen::freeze(&graph.on_cancel),
@@ -120,7 +122,7 @@ impl GraphFlowV3 {
     }
 
     /// Adds the fields to their graph. Returns `None` if they name a node that it does not have.
-    pub(in crate::storage) fn add_to(self, mut graph: GraphDefinition) -> Option<GraphDefinition> {
+    pub(in crate::storage::codec) fn add_to(self, mut graph: GraphDefinition) -> Option<GraphDefinition> {
         (graph.on_cancel, graph.result) = (self.on_cancel.thaw(), self.result.thaw());
         for (node, options) in self.nodes {
             graph.nodes.get_mut(node as usize)?.options = Some(Frozen::thaw(options));

@@ -1,6 +1,7 @@
-//! The stored form of a forager with trials and failing commands.
+//! The stored form of a forager with secrets, trials and failing commands.
 
-use antfarm_model::Name;
+use antfarm_model::{Name, SecretNames};
+use serde::{Deserialize, Serialize};
 
 use crate::state::{CommandDigest, Forager, ForagerRecord, Penalties, ToolQuarantine};
 use crate::storage::codec::frozen::{Frozen, frozen, unwrapped};
@@ -29,19 +30,33 @@ frozen! {
 }
 
 /// As in version 1, separate records store the other fields.
-impl Frozen<ForagerRecord> for ForagerV4 {
+#[derive(Serialize, Deserialize)]
+pub(in crate::storage) struct ForagerRecordV4 {
+    forager: ForagerV4,
+    secrets: SecretNames,
+}
+
+impl Frozen<ForagerRecord> for ForagerRecordV4 {
     fn fits(record: &ForagerRecord) -> bool {
-        let ForagerRecord { forager, protocol: _, labels: _, prefetch_tools: _, absence: _, files: _, capacity: _ } =
-            record;
-        Self::fits(forager)
+        let ForagerRecord {
+            forager,
+            protocol: _,
+            labels: _,
+            secrets: _,
+            prefetch_tools: _,
+            absence: _,
+            files: _,
+            capacity: _,
+        } = record;
+        ForagerV4::fits(forager)
     }
 
     fn freeze(record: &ForagerRecord) -> Self {
-        Self::freeze(&record.forager)
+        Self { forager: Frozen::freeze(&record.forager), secrets: record.secrets.clone() }
     }
 
     fn thaw(self) -> ForagerRecord {
-        Frozen::<Forager>::thaw(self).into()
+        ForagerRecord { secrets: self.secrets, ..self.forager.thaw().into() }
     }
 }
 

@@ -1,0 +1,36 @@
+//! The stored form of a node's options, with its secrets.
+
+use std::sync::Arc;
+
+use antfarm_model::{Action, Name, NodeOptions, SecretNames, SubGraph};
+
+use crate::storage::codec::frozen::{Frozen, frozen};
+use crate::storage::codec::v1::values::BackoffV1;
+use crate::storage::codec::v3::flow::{ApprovalV3, NodeConditionV3, RunOptionsV3};
+use crate::storage::codec::v3::resources::ResourcesV3;
+
+frozen! {
+    struct NodeOptionsV4 for NodeOptions {
+        description: Option<Arc<str>>,
+        backoff: Option<BackoffV1>,
+        optional: bool,
+        none_failed: bool,
+        condition: Option<NodeConditionV3>,
+        action: Option<ActionV4>,
+        resources: Option<Box<ResourcesV3>>,
+        run: RunOptionsV3,
+        secrets: SecretNames,
+    }
+}
+
+frozen! { enum ActionV4 for Action { Approval(approval: ApprovalV3), Graph(graph: SubGraphV4) } }
+
+frozen! {
+    struct SubGraphV4 for SubGraph {
+        document: Arc<str>,
+        tools: Vec<Name>,
+        imports: Vec<(Name, u32)>,
+        uses_store: bool,
+        uses_secrets: bool,
+    }
+}

@@ -11,6 +11,7 @@ mod graphs;
 mod leader;
 mod limits;
 mod log;
+mod secrets;
 mod world;
 
 use std::fmt;
@@ -39,6 +40,7 @@ pub(crate) struct Summary {
     pub(crate) graphs_finished: u64,
     pub(crate) backlogs_restored: u64,
     pub(crate) retries: u64,
+    pub(crate) assigned_with_secrets: u64,
 }
 
 impl Summary {
@@ -53,6 +55,7 @@ impl Summary {
         self.backlogs_restored += other.backlogs_restored;
         self.restarts += other.restarts;
         self.retries += other.retries;
+        self.assigned_with_secrets += other.assigned_with_secrets;
         self.graphs_finished += other.graphs_finished;
     }
 
@@ -67,6 +70,7 @@ impl Summary {
             ("snapshots with a backlog", self.backlogs_restored),
             ("finished graphs", self.graphs_finished),
             ("retried graphs", self.retries),
+            ("assignments with secrets", self.assigned_with_secrets),
         ];
         for (kind, count) in kinds {
             ensure!(count > 0, "no {kind} in all these seeds: the simulation lacks coverage");
@@ -133,6 +137,18 @@ mod tests {
     #[test]
     fn disabling_the_forager_journal_violates_s5() {
         assert_violates(Rules { journal: false, ..Rules::default() }, "S5");
+    }
+
+    #[test]
+    fn runs_with_secrets_assign_such_nodes_and_violate_nothing() {
+        let runs = (4..).step_by(16).take(24).map(|seed| run(seed).unwrap_or_else(|it| panic!("seed {seed}: {it}")));
+        let assigned: Vec<_> = runs.map(|summary| summary.assigned_with_secrets).collect();
+        assert!(assigned.iter().filter(|count| **count > 0).count() >= 12, "{assigned:?}");
+    }
+
+    #[test]
+    fn recording_secrets_that_a_forager_lacks_violates_s52() {
+        assert_violates(Rules { exact_secrets: false, ..Rules::default() }, "S52");
     }
 
     mod long_check {

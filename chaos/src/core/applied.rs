@@ -3,6 +3,7 @@
 mod s07_one_result;
 mod s10_idempotent_submission;
 mod s13_cancel_wins;
+mod s52_secrets;
 
 use std::collections::BTreeMap;
 
@@ -56,6 +57,11 @@ impl Applied {
             }
             None => Ok(()),
         }
+    }
+
+    /// For runs that submit only graphs with secrets. Returns the number of assignments with secrets.
+    pub(super) fn check_secrets(&self) -> Result<u64, Violation> {
+        s52_secrets::check(self)
     }
 
     /// The graphs that a retry restarted, each with the log index of the retry.

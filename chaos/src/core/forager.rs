@@ -25,11 +25,13 @@ pub(super) struct Rules {
     pub(super) journal: bool,
     /// A leader sends no work or lease to an incarnation after proposing to declare it lost or to replace it.
     pub(super) withholding: bool,
+    /// A leader records only the secrets that the forager's current process has.
+    pub(super) exact_secrets: bool,
 }
 
 impl Default for Rules {
     fn default() -> Self {
-        Self { fencing: true, lease: true, journal: true, withholding: true }
+        Self { fencing: true, lease: true, journal: true, withholding: true, exact_secrets: true }
     }
 }
 

@@ -5,14 +5,16 @@ mod operator;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use antfarm_model::{CostClass, EffectClass, Epoch, FeatureLevel, ForagerNo, GraphNo, Incarnation, Manifest, Name};
+use antfarm_model::{
+    CostClass, EffectClass, Epoch, FeatureLevel, ForagerNo, GraphNo, Incarnation, Manifest, Name, SHELL_TOOL,
+};
 use antfarm_scheduler::{AttemptOutcome, Command, LeaseCommand, LoadError, Registration, Reply, Rule, State};
 
 use super::applied::Applied;
 use super::forager::{Forager, Rules, ToForager};
 use super::leader::Leader;
 use super::log::Log;
-use super::{Summary, limits};
+use super::{Summary, limits, secrets};
 use crate::checkers::{Fact, Violation, check_concurrency, check_facts, check_replicas};
 use crate::random::Random;
 
@@ -37,6 +39,7 @@ struct Message {
     body: ToForager,
 }
 
+#[expect(clippy::struct_excessive_bools, reason = "the seed switches each feature on by itself")]
 pub(super) struct World {
     rules: Rules,
     random: Random,
@@ -51,6 +54,8 @@ pub(super) struct World {
     has_workflows: bool,
     /// Whether this run has limits, labels and changing policies.
     has_limits: bool,
+    /// Whether nodes use secrets, which needs feature level 4.
+    has_secrets: bool,
     /// Whether memory is short from time to time.
     lacks_memory: bool,
     /// The `max_parallel` of each submitted graph that sets it, including removed graphs.
@@ -77,6 +82,7 @@ impl World {
             submitted: 0,
             has_workflows: seed % 8 >= 6,
             has_limits: matches!(seed % 16, 2 | 3),
+            has_secrets: seed % 16 == 4,
             lacks_memory: seed % 32 == 23,
             max_parallel: BTreeMap::new(),
             facts: Vec::new(),
@@ -98,7 +104,7 @@ impl World {
             commands.extend([Command::RaiseFeatureLevel { level }, limits::cap(effects)]);
         }
         world.propose(0, &commands);
-        if seed % 8 == 6 {
+        if seed % 8 == 6 || world.has_secrets {
             world.propose(0, &[Command::RaiseFeatureLevel { level }]);
         }
         if seed % 4 == 3 {
@@ -118,6 +124,7 @@ impl World {
             40..44 => self.remove(),
             44..56 => self.register(),
             969 if self.has_workflows || self.has_limits => self.upgrade(),
+            990.. if self.has_secrets => self.upgrade(),
             970..990 if self.has_limits => self.decide(),
             990.. if self.has_workflows => self.retry(),
             990.. if self.has_limits => {
@@ -144,6 +151,9 @@ impl World {
         check_facts(&self.facts)?;
         if self.has_limits {
             check_concurrency(&self.facts, &self.max_parallel)?;
+        }
+        if self.has_secrets {
+            self.summary.assigned_with_secrets = self.applied.check_secrets()?;
         }
         self.applied.check()?;
         check_replicas(&self.replicas)
@@ -213,7 +223,7 @@ impl World {
             slots: SLOTS,
             class_slots: [None; 3],
             prefetch: 0,
-            tools: TOOLS.iter().map(|(tool, _)| name(tool)).collect(),
+            tools: TOOLS.iter().map(|(tool, _)| name(tool)).chain(self.has_secrets.then(|| name(SHELL_TOOL))).collect(),
             poison_limit: 3,
         };
         self.propose_anywhere(&[Command::Register(registration)]);
@@ -431,6 +441,12 @@ impl World {
         let state = &self.replicas[replica];
         if !lost && state.follows(Rule::ExplicitProtocolLevels) && state.forager_level(no) != level {
             commands.push(Command::Lease(LeaseCommand::SetLevel { forager: no, incarnation, level }));
+        }
+        if self.has_secrets && !lost && state.follows(Rule::Secrets) {
+            let secrets = secrets::recorded(self.foragers[which].process, self.rules.exact_secrets);
+            if *state.forager_secrets(no) != secrets {
+                commands.push(Command::Lease(LeaseCommand::SetSecrets { forager: no, incarnation, secrets }));
+            }
         }
         if !commands.is_empty() {
             self.propose(to, &commands);

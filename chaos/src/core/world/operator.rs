@@ -7,7 +7,7 @@ use antfarm_scheduler::{
 
 use super::{REPLICAS, TOOLS, World};
 use crate::core::graphs::{plain_graph, workflow};
-use crate::core::limits;
+use crate::core::{limits, secrets};
 
 /// How long the id of a removed graph stays reserved. It is longer than any run.
 const DEDUPE_WINDOW: Span = Span::from_secs(7 * 24 * 3_600);
@@ -21,6 +21,8 @@ impl World {
         let tool = TOOLS[usize::try_from(number).unwrap_or(0) % TOOLS.len()].0;
         let source = if self.has_limits {
             limits::graph(number)
+        } else if self.has_secrets {
+            secrets::graph(number)
         } else if self.has_workflows {
             workflow(number, tool)
         } else {

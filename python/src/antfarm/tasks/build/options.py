@@ -28,8 +28,8 @@ class FlowOptions(TypedDict, total=False):
     deadline: Duration | datetime
 
 
-class Defaults(TypedDict, total=False):
-    """The options that a graph can set for all its nodes."""
+class AttemptOptions(TypedDict, total=False):
+    """The options of every node's attempts, which a graph can also set for all its nodes."""
 
     timeout: Duration
     retries: int
@@ -37,7 +37,13 @@ class Defaults(TypedDict, total=False):
     resources: Mapping[str, float | str]
 
 
-class ToolOptions(FlowOptions, Defaults, total=False):
+class Defaults(AttemptOptions, total=False):
+    """The options that a graph can set for all its nodes. `secrets` applies only to tasks."""
+
+    secrets: Sequence[str]
+
+
+class ToolOptions(FlowOptions, AttemptOptions, total=False):
     """The options of a node that runs on a forager."""
 
     pin: str
@@ -52,6 +58,7 @@ class TaskOptions(ToolOptions, total=False):
     effects: Literal["pure", "idempotent", "guarded", "irrevocable"]
     cost_class: Literal["cpu", "io", "model"]
     returns_files: bool
+    secrets: Sequence[str]
 
 
 class Policies(TypedDict, total=False):
@@ -93,6 +100,8 @@ def read(options: Mapping[str, Any], allowed: type) -> dict[str, Any]:
 def spell(name: str, value: Any) -> Any:
     if name in ("defaults", "backoff") and isinstance(value, Mapping):
         return {key: spell(key, item) for key, item in value.items()}
+    if name == "secrets" and value is not None:
+        return secret_names(value)
     if name not in TIMES:
         return value
     if isinstance(value, datetime):
@@ -101,3 +110,15 @@ def spell(name: str, value: Any) -> Any:
         return value.isoformat(timespec="milliseconds")
     seconds = value.total_seconds() if isinstance(value, timedelta) else value
     return f"{round(seconds * 1000)}ms" if isinstance(seconds, (int, float)) else value
+
+
+def secret_names(names: Any) -> list[str]:
+    """Checks the names here, so that a value given by mistake is neither sent to the cluster nor shown."""
+    if not isinstance(names, (list, tuple, set, frozenset)) or not all(
+        isinstance(name, str) and name.isascii() and name.isidentifier() for name in names
+    ):
+        raise GraphError(
+            'secrets takes a list of names, such as ["DB_PASSWORD"], and no values; '
+            "a value belongs in a file that the forager lists under [secrets]"
+        )
+    return sorted(names)

@@ -137,6 +137,7 @@ export function Forager({ name }: { name: string }): JSX.Element {
                   Prefetch: count(forager.prefetch ?? 0),
                   Incarnation: String(forager.incarnation),
                   Labels: labels(forager).length > 0 && <Tags of={labels(forager)} />,
+                  Secrets: forager.secrets && <Tags of={forager.secrets} />,
                   Tools: <Tags of={forager.tools} />,
                 }}
               />

@@ -55,6 +55,9 @@ pub struct Forager {
     /// The labels that a node's `requires` is matched against. They are recorded from feature level 2.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub labels: BTreeMap<String, String>,
+    /// The names of the secrets that the forager has, sorted. They are recorded from feature level 4.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub secrets: Vec<String>,
     /// The forager's version; omitted if it is not connected to the responding queen, or announced none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub version: Option<String>,

@@ -38,8 +38,11 @@ pub(crate) async fn warn_of_missing_forager(client: &Client, graph: &str, consol
 async fn missing_forager(client: &Client, graph: &str) -> Option<String> {
     client.show_graph(graph).await.ok().filter(|it| it.nodes.ready > 0 && it.nodes.assigned + it.nodes.running == 0)?;
     let (node, why) = explain_first(client, graph, "ready").await?;
-    let flags =
-        [(Reason::NoForagerWithResources, "--resource or --foragers 1"), (Reason::NoForagerWithLabels, "--label")];
+    let flags = [
+        (Reason::NoForagerWithResources, "--resource or --foragers 1"),
+        (Reason::NoForagerWithLabels, "--label"),
+        (Reason::NoForagerWithSecrets, "--secret NAME=FILE"),
+    ];
     let (_, flag) = flags.into_iter().find(|(reason, _)| *reason == why.reason())?;
     Some(format!("{graph}/{node} cannot start: {}; stop with Ctrl-C, and use {flag}", why.explanation))
 }

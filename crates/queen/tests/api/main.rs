@@ -37,6 +37,7 @@ mod proxies;
 mod reads;
 mod registration;
 mod revocation;
+mod secret_names;
 mod settings;
 mod slow_clients;
 mod storage_failure;

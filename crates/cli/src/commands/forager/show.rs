@@ -13,8 +13,8 @@ use crate::table::{self, Table};
 
 /// Show a forager and its assigned attempts
 ///
-/// Includes its slots, its resources and how it enforces them, its tools, its labels, and the time since the leader's
-/// last contact with it.
+/// Includes its slots, its resources and how it enforces them, its tools, its labels, the names of its secrets,
+/// and the time since the leader's last contact with it.
 #[derive(Debug, Args)]
 #[command(after_long_help = include_str!("../../help/forager-show.txt"))]
 pub(super) struct Show {
@@ -74,6 +74,7 @@ fn summary(forager: &Forager, revoked: Option<&RevokedForager>) -> String {
     }));
     rows.extend(forager.version.clone().map(|version| ("version", version)));
     rows.extend(words::labels(&forager.labels).map(|labels| ("labels", labels)));
+    rows.extend((!forager.secrets.is_empty()).then(|| ("secrets", forager.secrets.join(", "))));
     rows.extend(
         revoked.map(|revoked| ("revoked", time_and_author(&revoked.revoked_at, revoked.revoked_by.as_deref()))),
     );

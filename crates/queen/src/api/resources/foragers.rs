@@ -167,6 +167,7 @@ fn view(
         backoffs: backoffs(state, penalties, elapsed),
         heard_ms_ago: contact.map(|(contact, now)| now.elapsed.since(contact.heard_at).0),
         labels: label_map(state.forager_labels(forager.no)),
+        secrets: state.forager_secrets(forager.no).as_slice().to_vec(),
         version: announced.version,
         resources: state.forager_capacity(forager.no).map(|capacity| ForagerResources {
             capacity: (&capacity.resources).into(),

@@ -1,10 +1,10 @@
-//! Warns about nodes that need a shell, the store, labels or resources, and that no forager can run.
+//! Warns about nodes that need a shell, the store, labels, secrets or resources, and that no forager can run.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use antfarm_model::document::{Listed, did_you_mean};
-use antfarm_model::{Fault, GraphDefinition, Labels, Name, NodeDefinition, Resources, SHELL_TOOL};
+use antfarm_model::{Fault, GraphDefinition, Labels, Name, NodeDefinition, Resources, SHELL_TOOL, SecretNames};
 use antfarm_scheduler::{Forager, ForagerState, Shortage, State};
 
 /// The most groups that are checked, apart from the first with a shell command and the first with outputs.
@@ -20,6 +20,7 @@ struct Group {
     tool: Name,
     pin: Option<Name>,
     requires: Option<Arc<Labels>>,
+    secrets: SecretNames,
     has_inputs: bool,
     has_outputs: bool,
 }
@@ -31,6 +32,7 @@ impl Group {
             tool: node.tool.clone(),
             pin: node.pin.clone(),
             requires: node.requires.clone(),
+            secrets: node.secrets().clone(),
             has_inputs,
             has_outputs,
         }
@@ -84,9 +86,9 @@ impl Requests {
             sub_graph.for_each_node(|inner| {
                 let Some(tool) = inner.tool() else { return };
                 let path = || format!("nodes.{}.graph.{}", node.id, inner.path(Listed::ById));
-                let (pin, requires) = (inner.pin(), inner.requires().map(Arc::new));
+                let (pin, requires, secrets) = (inner.pin(), inner.requires().map(Arc::new), inner.secrets());
                 let (has_inputs, has_outputs) = (inner.has_inputs(), inner.has_outputs());
-                requests.add(Group { tool, pin, requires, has_inputs, has_outputs }, inner.resources(), path);
+                requests.add(Group { tool, pin, requires, secrets, has_inputs, has_outputs }, inner.resources(), path);
             });
         }
         requests
@@ -137,6 +139,7 @@ impl Requests {
         lost.chain(missing_store(state, &unmatched))
             .chain(missing_shell(state, &unmatched))
             .chain(missing_labels(state, &unmatched))
+            .chain(missing_secrets(state, &unmatched))
             .chain(unmatched.iter().filter_map(|node| shortage(state, node)).take(MAX_WARNINGS))
             .collect()
     }
@@ -162,6 +165,7 @@ impl Node<'_> {
     fn can_run_on(&self, state: &State, forager: &Forager) -> bool {
         self.fits_on(state, forager)
             && (!self.group.uses_store() || has_store(state, forager))
+            && state.has_secrets(forager.no, &self.group.secrets)
             && self.group.selects(state, forager)
     }
 
@@ -205,8 +209,25 @@ fn missing_labels(state: &State, nodes: &[Node<'_>]) -> impl Iterator<Item = Fau
     unmet.take(MAX_WARNINGS).map(move |node| node.warning("requires", message))
 }
 
+/// One warning for each set of missing secrets.
+fn missing_secrets(state: &State, nodes: &[Node<'_>]) -> impl Iterator<Item = Fault> {
+    let mut reported = BTreeSet::new();
+    let warning = move |node: &Node<'_>| {
+        // If no forager is selected, a secret that some forager has is not the cause.
+        let selects_any = live(state).any(|it| node.group.selects(state, it));
+        let foragers = live(state).filter(|it| !selects_any || node.group.selects(state, it));
+        let missing = node.group.secrets.missing_from(foragers.map(|it| state.forager_secrets(it.no)))?;
+        let message = format!("no forager that could run it has {missing}, so the node waits; {}", missing.remedy());
+        reported.insert(missing).then(|| node.warning("secrets", message))
+    };
+    nodes.iter().filter(|node| !node.group.secrets.is_empty()).filter_map(warning).take(MAX_WARNINGS)
+}
+
 fn shortage(state: &State, node: &Node<'_>) -> Option<Fault> {
     let selected = || live(state).filter(|it| node.group.selects(state, it));
+    let has_secrets = |forager: &Forager| state.has_secrets(forager.no, &node.group.secrets);
+    let some_have_them = selected().any(has_secrets);
+    let selected = || selected().filter(|it| !some_have_them || has_secrets(it));
     if node.request.is_empty() || selected().any(|it| node.fits_on(state, it)) {
         return None;
     }

@@ -273,6 +273,7 @@ function Definition({ node }: { node: Node }): JSX.Element {
           "Not before": node.not_before && time(node.not_before),
           "Pinned to": node.pin,
           Requires: requires.length > 0 && <Tags of={requires} />,
+          Secrets: node.secrets && <Tags of={node.secrets} />,
           Array: node.index != null && <a href={nodeLink(node.node)}>{node.node}</a>,
           "Depends on": needs.length > 0 && (
             <span class="tags">

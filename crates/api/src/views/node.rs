@@ -82,6 +82,9 @@ pub struct Node {
     /// The labels that a forager must have to run the node; omitted in lists.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub requires: BTreeMap<String, String>,
+    /// The names of the secrets that the node's attempts get, sorted; omitted in lists.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub secrets: Vec<String>,
     /// The committed outputs; omitted in lists, and if there are none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub outputs: Option<OutputsView>,

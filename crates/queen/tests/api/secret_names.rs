@@ -1,11 +1,16 @@
 //! What the API says about a node whose secrets no forager has, and about secrets below feature level 4.
 
+use std::time::Duration;
+
 use antfarm_api::ProblemType;
-use antfarm_model::FeatureLevel;
+use antfarm_model::{FeatureLevel, Manifest};
+use antfarm_protocol::Hello;
 use axum::http::Request;
+use tokio::time::sleep;
 
 use crate::cluster::{Cluster, refused};
 use crate::contract::send;
+use crate::forager::{Forager, hello};
 
 const NODES: &str = "nodes: {a: {run: x, secrets: [B, A]}, b: {run: x, secrets: [A, B]},
     s: {graph: {defaults: {secrets: [C]}, nodes: {c: {run: x}}}}}";
@@ -28,6 +33,22 @@ async fn a_submission_warns_once_about_each_set_of_secrets_that_no_forager_has()
              `antfarm dev --secret C=FILE`",
         ]
     );
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_node_shows_its_secrets_and_explains_which_one_is_missing() {
+    let cluster = Cluster::of(1, &[]).await;
+    let _forager = Forager::registered(&cluster, Hello { tools: vec![Manifest::shell().name], ..hello("f") }).await;
+    cluster.client().submit_graph(format!("{{id: g, {NODES}}}"), "application/yaml").await.expect("it is valid");
+    sleep(Duration::from_millis(500)).await;
+    let get = async |path| {
+        let body = axum::body::to_bytes(send(&cluster, 1, Request::get(path), "").await.into_body(), usize::MAX).await;
+        serde_json::from_slice::<serde_json::Value>(&body.expect("it is complete")).expect("it is JSON")
+    };
+    assert_eq!(get("/v1/graphs/g/nodes/a").await["secrets"], serde_json::json!(["A", "B"]));
+    let why = get("/v1/graphs/g/nodes/s.c/explain").await;
+    assert_eq!(why["reason"], "no_forager_with_secrets", "{why}");
+    assert_eq!(why["explanation"], "no forager that could run it has the secret C");
 }
 
 #[tokio::test(start_paused = true)]

@@ -287,6 +287,7 @@ Node = TypedDict(
         "resources": NotRequired[NodeResources],
         "result": NotRequired[Any],
         "retries": int,
+        "secrets": NotRequired[list[str]],
         "shell": NotRequired[str | None],
         "state": InstanceState,
         "timeout": str,
@@ -516,6 +517,7 @@ Reason = Literal[
     "starting_sub_graph",
     "runs_sub_graph",
     "needs_approval",
+    "no_forager_with_secrets",
 ]
 
 
@@ -617,6 +619,7 @@ class Forager(TypedDict):
     quarantine: NotRequired[QuarantineView | None]
     rejects: int
     resources: NotRequired[ForagerResources | None]
+    secrets: NotRequired[list[str]]
     slots: int
     state: ForagerState
     tool_quarantines: NotRequired[list[ToolQuarantineView]]

@@ -94,6 +94,7 @@ fn summary(node: &Node) -> String {
     optional("reason", node.reason.clone());
     optional("pin", node.pin.clone());
     optional("requires", words::labels(&node.requires));
+    optional("secrets", (!node.secrets.is_empty()).then(|| node.secrets.join(", ")));
     optional("not before", node.not_before.clone());
     optional("deadline", node.deadline.clone());
     let needs = node.needs.as_ref().filter(|needs| !needs.is_empty());

@@ -274,6 +274,7 @@ impl GraphSnapshot {
     pub(crate) fn full_node_view(&self, node_ref: NodeRef) -> Node {
         let mut view = self.detailed_node_view(node_ref);
         view.requires = label_map(self.graph.shape().requires(node_ref.node).map(AsRef::as_ref));
+        view.secrets = self.graph.shape().secrets(node_ref.node).as_slice().to_vec();
         view.outputs = self.outputs(node_ref);
         view.flow = self.node_flow(node_ref);
         view.flow.condition = self.condition_with_values(node_ref);

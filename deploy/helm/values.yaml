@@ -57,6 +57,7 @@ foragers:
   certificates: 16 # init: the limit of `replicas`
   image: "" # an image with your tools; the default is `image`
   config: {} # keys of forager.toml, such as {slots: 4, tools: {date: {command: [date, +%s]}}}
+  secrets: {} # for the `secrets` of nodes, each from a key of a Secret, such as {DB_PASSWORD: {name: db, key: password}}
   updateStrategy: RollingUpdate # all drain and restart at once; with OnDelete, each waits until you delete its pod
   terminationGracePeriodSeconds: 900 # to drain
   storage: {size: 20Gi, className: ""}

@@ -122,10 +122,14 @@ impl Cluster {
         let ledgers = layout.ledgers();
         std::fs::create_dir_all(&ledgers).context("cannot create a directory for ledgers")?;
         let sightings = Sightings::default();
-        let foragers = layout.write_foragers_with(tools, None, store.as_ref(), &[])?.into_iter().map(|spec| {
-            let running = if let Some(log) = log { spec.start_logging(log)? } else { sightings.start(&spec, LOG)? };
-            Ok((spec, running))
-        });
+        let foragers = layout
+            .write_foragers_with(tools, None, &antfarm_forager::Secrets::default(), store.as_ref(), &[])?
+            .into_iter()
+            .map(|spec| {
+                let running =
+                    if let Some(log) = log { spec.start_logging(log)? } else { sightings.start(&spec, LOG)? };
+                Ok((spec, running))
+            });
         let foragers = foragers.collect::<anyhow::Result<_>>()?;
         Ok(Self {
             client: layout.client(global)?,

@@ -12,6 +12,7 @@ mod leader;
 mod outputs;
 mod resources;
 mod scheduling;
+mod secrets;
 mod starts;
 
 use std::path::{Path, PathBuf};
@@ -21,7 +22,7 @@ use antfarm_cli_support::local_cluster::layout::{Engine, Layout};
 use antfarm_cli_support::local_cluster::supervise::{Group, Pids, Supervision};
 use antfarm_cli_support::profile;
 use antfarm_env::{Env, SystemEnvironment};
-use antfarm_forager::{Capacity, INSTALL_LABEL};
+use antfarm_forager::{Capacity, INSTALL_LABEL, Secrets};
 use antfarm_model::{DEFAULT_BUNDLE_BYTES, Name, Resources};
 use anyhow::Context;
 use clap::Args;
@@ -96,6 +97,9 @@ pub(crate) struct Dev {
     /// Let those commands install their dependencies, such as the packages of Python tasks, below --dir
     #[arg(long, requires = "allow_shell")]
     allow_install: bool,
+    /// Give the foragers a secret for nodes that list NAME under `secrets`; FILE holds its value. Repeatable
+    #[arg(long, value_name = "NAME=FILE", requires = "allow_shell")]
+    secret: Vec<String>,
     /// Start from this backup; its schedules and open graphs are paused
     #[arg(long, value_name = "FILE")]
     restore: Option<PathBuf>,
@@ -142,6 +146,8 @@ impl Dev {
             labels.insert(Name::new(INSTALL_LABEL)?, true.to_string());
         }
         submissions.iter().try_for_each(|submission| check_requires(&scheduling, submission))?;
+        let secrets = secrets::parse(&self.secret)?;
+        submissions.iter().try_for_each(|submission| secrets::check_used(&secrets, submission))?;
         submissions.iter_mut().try_for_each(|submission| submission.pack(DEFAULT_BUNDLE_BYTES))?;
         self.download.as_deref().map(Target::create).transpose()?;
         let backup = self.restore.as_deref().map(LoadedBackup::read).transpose()?;
@@ -160,7 +166,7 @@ impl Dev {
         };
         let _ports = layout.reserve_ports()?;
         profile::warn(console);
-        daemon::block_on(self.run_cluster(&layout, &tools, (submissions, backup), global, console))
+        daemon::block_on(self.run_cluster(&layout, (&tools, secrets), (submissions, backup), global, console))
     }
 
     /// Refuses a graph with `run` nodes unless `--allow-shell` is set, because those nodes would wait forever.
@@ -183,7 +189,7 @@ impl Dev {
     async fn run_cluster(
         &self,
         layout: &Layout,
-        tools: &[Tool],
+        (tools, secrets): (&[Tool], Secrets),
         (submissions, backup): (Vec<Submission>, Option<LoadedBackup>),
         global: &Global,
         console: &Console,
@@ -203,7 +209,8 @@ impl Dev {
         let store = layout.create_store()?;
         let queen_specs = layout.write_queens_with(&env, Some(&store))?;
         let programs: Vec<_> = tools.iter().map(|tool| tool.base.clone()).collect();
-        let forager_specs = layout.write_foragers_with(&programs, shell_cwd.as_deref(), Some(&store), &capacities)?;
+        let forager_specs =
+            layout.write_foragers_with(&programs, shell_cwd.as_deref(), &secrets, Some(&store), &capacities)?;
         if let Some(backup) = backup {
             Box::pin(backup.restore_local(&queen_specs[0].config, console)).await?;
         }

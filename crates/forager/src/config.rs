@@ -32,6 +32,7 @@ pub use workers::ForagerWorkers;
 
 pub(crate) use options::INSTALL_DIR;
 pub(crate) use resources::is_gpu_id;
+pub use secret::Secrets;
 pub(crate) use secret::{SecretError, read_secret};
 pub(crate) use template::{Field, Form, Part};
 

@@ -47,6 +47,8 @@ mod stored_state;
 
 pub use calls::Calls;
 pub use compat::{Keeping, Workshop};
+#[doc(hidden)]
+pub use config::Secrets;
 pub use config::{
     Capacity, ConfigError, DEFAULT_KILL_GRACE, DEFAULT_PREFETCH, DEFAULT_SLOTS, ForagerCache, ForagerConfig,
     ForagerLogs, ForagerOptions, ForagerProxy, ForagerTls, ForagerWorkers, INSTALL_LABEL, InvalidQueenAddress,

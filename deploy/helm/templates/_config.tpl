@@ -60,6 +60,9 @@
   "queens" (include "antfarm.servers" $root | splitList ",")
   "data_dir" "/var/lib/antfarm/forager"
   "tls" (dict "ca" "/etc/antfarm/tls/ca.pem" "cert" "/etc/antfarm/tls/cert.pem" "key" "/etc/antfarm/tls/key.pem") }}
+{{- range $name, $_ := (last .).secrets }}
+  {{- $_ := merge $config (dict "secrets" (dict $name (print "/etc/antfarm/secrets/" $name))) }}
+{{- end }}
 {{- $store := include "antfarm.storeConfig" (list $root "store") | fromJson }}
 {{- include "antfarm.toml" (mergeOverwrite $config $store (last .).config) }}
 {{- end }}

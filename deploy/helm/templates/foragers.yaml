@@ -6,6 +6,15 @@
 {{- $labels := set (include "antfarm.labels" (list $ "forager") | fromYaml) "antfarm/forager" (toString $number) }}
 {{- $config := include "antfarm.foragerConfig" (list $ $forager) | trim }}
 {{- $files := include "antfarm.volumes" (list $ $name (list "store")) | fromYaml }}
+{{- if $forager.secrets }}
+  {{- if not $forager.config.allow_shell }}{{ fail "foragers.secrets needs foragers.config.allow_shell=true" }}{{ end }}
+  {{- $sources := list }}
+  {{- range $variable, $secret := $forager.secrets }}
+    {{- $sources = append $sources (dict "secret" (dict "name" $secret.name "items" (list (dict "key" $secret.key "path" $variable)))) }}
+  {{- end }}
+  {{- $_ := set $files "volumes" (append $files.volumes (dict "name" "secrets" "projected" (dict "defaultMode" 0440 "sources" $sources))) }}
+  {{- $_ := set $files "mounts" (append $files.mounts (dict "name" "secrets" "mountPath" "/etc/antfarm/secrets" "readOnly" true)) }}
+{{- end }}
 ---
 apiVersion: v1
 kind: ConfigMap

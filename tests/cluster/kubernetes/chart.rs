@@ -40,6 +40,8 @@ fn values_that_cannot_work_are_refused_with_their_cause() {
         ("--set=queens.replicas=5", "--queen-pods 5"),
         ("--set=queens.founders=1", "single founder"),
         ("--set=ports.http=7201", "must differ"),
+        ("--set=foragers.secrets.A.name=db,foragers.secrets.A.key=k", "allow_shell"),
+        ("--set=foragers.secrets.A=hunter2", "secrets"),
         ("--set=store.url=file:///srv", "store.claim"),
         ("--set=drills.schedule=@weekly", "drills.enabled"),
         ("--set=monitoring.enabled=true", "monitoring.tokenSecret"),
@@ -95,4 +97,27 @@ fn an_upgrade_checks_each_kind_of_forager_once_and_mounts_no_claim() {
     let checked: Vec<_> = hooks.split("secretName: ants-").skip(1).filter_map(|rest| rest.split(',').next()).collect();
     assert_eq!(checked, ["queen", "forager-1", "forager-3", "forager-4"]);
     assert!(hooks.contains("/roots") && !hooks.contains("models"), "{hooks}");
+}
+
+#[test]
+#[ignore = "needs helm"]
+fn a_forager_mounts_only_its_own_secrets_and_lists_their_files() {
+    let scratch = Scratch::new();
+    init(&scratch, "--max-foragers 2");
+    let values = r#"
+        foragers:
+          config: {allow_shell: true}
+          secrets: {DB_PASSWORD: {name: db, key: password}}
+          overrides: {"1": {secrets: {API_TOKEN: {name: api, key: token}}}}"#;
+    scratch.write("own.yaml", values);
+    let foragers = helm(&scratch, "template --values=own.yaml --show-only=templates/foragers.yaml").exits(0).stdout;
+    let [_, first, second] = foragers.split("forager.toml: |").collect::<Vec<_>>()[..] else { panic!("{foragers}") };
+    assert!(first.contains("key: password") && first.contains("path: DB_PASSWORD") && !first.contains("API_TOKEN"));
+    assert!(second.contains("mountPath: /etc/antfarm/secrets") && second.contains("name: api"), "{second}");
+    let config: Table = second.split_once("---").expect("a ConfigMap").0.parse().expect("TOML");
+    let expected = toml! {
+        API_TOKEN = "/etc/antfarm/secrets/API_TOKEN"
+        DB_PASSWORD = "/etc/antfarm/secrets/DB_PASSWORD"
+    };
+    assert_eq!(config["secrets"], expected.into());
 }

@@ -1,5 +1,6 @@
 //! Secrets are masked in the encodings that real programs produce, and a result is flagged if masking changed it.
 
+mod nodes;
 mod two_builds;
 
 use antfarm_testkit::{Cluster, Command, Forager, Ports, Scratch, Turn, wait_until};

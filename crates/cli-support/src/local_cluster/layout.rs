@@ -13,7 +13,7 @@ use std::time::Duration;
 
 use antfarm_client::Client;
 use antfarm_env::{Env, Identity};
-use antfarm_forager::{Capacity, ForagerConfig, ForagerOptions, INSTALL_LABEL, ProgramOptions, ToolProgram};
+use antfarm_forager::{Capacity, ForagerConfig, ForagerOptions, INSTALL_LABEL, ProgramOptions, Secrets, ToolProgram};
 use antfarm_model::{Labels, MemberId, Name, Order, Placement, Span};
 use antfarm_queen::{EngineKind, InitialMember, QueenConfig, QueenOptions, RaftConfig};
 use antfarm_store::StoreConfig;
@@ -317,15 +317,16 @@ impl Layout {
 
     /// Writes the foragers' configurations, without a store. With `shell_cwd`, they run shell commands in that directory.
     pub fn write_foragers(&self, tools: &[Tool], shell_cwd: Option<&Path>) -> anyhow::Result<Vec<Spec>> {
-        self.write_foragers_with(tools, shell_cwd, None, &[])
+        self.write_foragers_with(tools, shell_cwd, &Secrets::default(), None, &[])
     }
 
-    /// Like [`Layout::write_foragers`], with this store, and the capacities of forager 1, forager 2 and so on.
+    /// Like [`Layout::write_foragers`], with these secrets, this store, and the capacities of forager 1, forager 2 and so on.
     #[doc(hidden)]
     pub fn write_foragers_with(
         &self,
         tools: &[Tool],
         shell_cwd: Option<&Path>,
+        secrets: &Secrets,
         store: Option<&StoreConfig>,
         capacities: &[Capacity],
     ) -> anyhow::Result<Vec<Spec>> {
@@ -333,7 +334,7 @@ impl Layout {
             let name = format!("forager-{forager}");
             let labels = self.scheduling.labels.get(usize::from(forager) - 1).cloned().unwrap_or_default();
             let capacity = capacities.get(usize::from(forager) - 1).cloned().unwrap_or_default();
-            let config = self.forager(&name, labels, capacity, tools, shell_cwd, store)?;
+            let config = self.forager(&name, labels, capacity, tools, (shell_cwd, secrets), store)?;
             self.write("forager", name, &config)
         });
         foragers.collect()
@@ -359,7 +360,7 @@ impl Layout {
         labels: Labels,
         capacity: Capacity,
         tools: &[Tool],
-        shell_cwd: Option<&Path>,
+        (shell_cwd, secrets): (Option<&Path>, &Secrets),
         store: Option<&StoreConfig>,
     ) -> anyhow::Result<String> {
         let queens = (1..=self.queens).map(|queen| self.http(queen).parse()).collect::<Result<_, _>>()?;
@@ -371,6 +372,7 @@ impl Layout {
         config.tools = commands.map(|(name, command)| (name, ToolProgram { command })).collect();
         let mut options = if self.secure { secure_forager() } else { ForagerOptions::default() };
         options.resources = capacity;
+        options.secrets = secrets.clone();
         options.auto_prefetch = self.prefetch.is_none();
         options.store = store.cloned();
         options.append_dirs = self.secure.then(|| vec![self.ledgers()]);

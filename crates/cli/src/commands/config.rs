@@ -99,6 +99,10 @@ builtin_tools = true
 # How programs are kept within their requests: "cgroup", "watch" or "none". Unset uses a cgroup if one was delegated.
 # enforcement = "watch"
 
+# The secrets that nodes with `run` can ask for, each with the file that holds its value. They need `allow_shell`.
+# [secrets]
+# DB_PASSWORD = "secrets/db-password"
+
 # The capacity for nodes with `resources`. Unset amounts are detected, and any other key is a named resource.
 # [resources]
 # cpus = 8

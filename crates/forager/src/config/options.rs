@@ -12,6 +12,7 @@ use toml::{Table, Value};
 use super::program::{ProgramsDocument, is_default};
 use super::{
     Capacity, ConfigError, ForagerCache, ForagerConfig, ForagerLogs, ForagerProxy, ForagerWorkers, ProgramOptions,
+    Secrets,
 };
 
 /// The label, with the value `true`, of a forager that sets `allow_install`.
@@ -20,7 +21,7 @@ pub const INSTALL_LABEL: &str = "antfarm.install";
 /// The subdirectory of the data directory into which `run` commands may install dependencies.
 pub(crate) const INSTALL_DIR: &str = "installed";
 
-const KEYS: [&str; 12] = [
+const KEYS: [&str; 13] = [
     "allow_shell",
     "shell_cwd",
     "append_dirs",
@@ -33,6 +34,7 @@ const KEYS: [&str; 12] = [
     "enforcement",
     "allow_install",
     "workers",
+    "secrets",
 ];
 
 /// The settings of a forager that are not in `ForagerConfig`. Callers build that type with struct literals, so a new
@@ -50,6 +52,10 @@ pub struct ForagerOptions {
     /// The working directory of nodes' `run` commands. If unset, each attempt gets an empty directory.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub shell_cwd: Option<PathBuf>,
+    /// The `[secrets]` section, for those commands. Needs `allow_shell`.
+    #[serde(skip_serializing_if = "is_default")]
+    #[doc(hidden)]
+    pub secrets: Secrets,
     /// Whether the forager sizes its prefetch automatically when `prefetch` is 0. A configuration file turns this on by
     /// omitting `prefetch`.
     #[serde(skip)]
@@ -131,6 +137,7 @@ impl ForagerOptions {
             *path = directory.join(&path);
         }
         self.programs.values_mut().for_each(|program| program.resolve(directory));
+        self.secrets.resolve(directory);
         self.store = self.store.map(|store| store.resolved_in(directory));
         self
     }
@@ -142,7 +149,7 @@ impl ForagerOptions {
         let programs = self.programs.iter().flat_map(|(name, program)| {
             program.unusable_paths().into_iter().map(move |problem| format!("tools.{name}.{problem}"))
         });
-        shell.chain(programs).collect()
+        shell.chain(self.secrets.errors()).chain(programs).collect()
     }
 
     /// The TLS files, if the forager has a certificate.
@@ -232,6 +239,10 @@ impl ForagerConfig {
         if options.allow_install && !options.allow_shell {
             return Err(ConfigError::Toml("`allow_install` needs `allow_shell = true`".to_owned()));
         }
+        if !options.allow_shell && !is_default(&options.secrets) {
+            let why = "[secrets] needs `allow_shell = true`; a declared tool gets its secrets from `secret_env`";
+            return Err(ConfigError::Toml(why.to_owned()));
+        }
         if self.tools.contains_key(SHELL_TOOL) {
             return Err(ConfigError::Toml(format!("the tool name {SHELL_TOOL} is reserved; set `allow_shell = true`")));
         }
@@ -307,6 +318,10 @@ fn misplaced_keys(file: &Table) -> Vec<String> {
         ["slots", "prefetch"].into_iter().filter(|key| file.get("resources").is_some_and(|it| it.get(key).is_some()))
     {
         errors.push(format!("resources.{key}: is not a resource; {TOP_LEVEL_HINT}"));
+    }
+    let secrets = file.get("secrets").and_then(Value::as_table).into_iter().flatten();
+    for (name, _) in secrets.filter(|(name, file)| !file.is_str() || KEYS.contains(&name.as_str())) {
+        errors.push(format!("secrets.{name}: must name a secret and the path of its file; {TOP_LEVEL_HINT}"));
     }
     for (name, tool) in file.get("tools").and_then(Value::as_table).into_iter().flatten() {
         let Some(tool) = tool.as_table() else {

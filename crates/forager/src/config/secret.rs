@@ -1,22 +1,65 @@
-//! Reads the value of a `secret_env` variable from its file.
+//! Reads the value of a secret from its file.
 
+use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 
+use antfarm_model::{InvalidSecretName, SecretNames};
 use rustix::fs::{Mode, OFlags};
+use serde::{Deserialize, Serialize};
 
 /// The minimum length of a secret. Masking a shorter value would garble ordinary output.
 const MIN_BYTES: usize = 4;
 
 const MAX_BYTES: usize = 64 << 10;
 
+/// A forager's `[secrets]`: the file of each secret that a node can ask for.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(try_from = "BTreeMap<String, PathBuf>")]
+pub struct Secrets(BTreeMap<String, PathBuf>);
+
+impl TryFrom<BTreeMap<String, PathBuf>> for Secrets {
+    type Error = InvalidSecretName;
+
+    fn try_from(files: BTreeMap<String, PathBuf>) -> Result<Self, InvalidSecretName> {
+        SecretNames::new(files.keys()).map(|_| Self(files))
+    }
+}
+
+impl Secrets {
+    /// The names, which are all that a queen learns.
+    pub fn names(&self) -> SecretNames {
+        SecretNames::new(self.0.keys()).expect("they were checked")
+    }
+
+    /// A message for each secret that cannot be read now.
+    pub fn errors(&self) -> impl Iterator<Item = String> {
+        self.0.keys().filter_map(|name| Some(self.read(name).err()?.to_string()))
+    }
+
+    pub(crate) fn has(&self, name: &str) -> bool {
+        self.0.contains_key(name)
+    }
+
+    pub(crate) fn read(&self, name: &str) -> Result<String, SecretError> {
+        let value = self.0.get(name).map_or_else(|| Err(Cause::Io(io::ErrorKind::NotFound.into())), |file| read(file));
+        // The message omits the path, because it reaches the queens, and someone may have written the value there.
+        value.map_err(|cause| SecretError { place: format!("secrets.{name}: cannot use its file"), cause })
+    }
+
+    pub(crate) fn resolve(&mut self, directory: &Path) {
+        for file in self.0.values_mut() {
+            *file = directory.join(&file);
+        }
+    }
+}
+
 /// Why a secret cannot be used. It never holds any of the file's contents.
 #[derive(Debug, thiserror::Error)]
-#[error("secret_env.{name}: {}: {cause}", file.display())]
+#[error("{place}: {cause}")]
 pub(crate) struct SecretError {
-    name: String,
-    file: PathBuf,
+    place: String,
     cause: Cause,
 }
 
@@ -34,7 +77,7 @@ enum Cause {
 
 /// The contents of `file` without a byte order mark and trailing line endings.
 pub(crate) fn read_secret(name: &str, file: &Path) -> Result<String, SecretError> {
-    read(file).map_err(|cause| SecretError { name: name.to_owned(), file: file.to_owned(), cause })
+    read(file).map_err(|cause| SecretError { place: format!("secret_env.{name}: {}", file.display()), cause })
 }
 
 fn read(path: &Path) -> Result<String, Cause> {

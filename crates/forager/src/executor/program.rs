@@ -71,11 +71,15 @@ pub(crate) fn prepare(program: &Program, job: &Job, result_bytes: usize) -> Resu
             start.on_masked = options.on_masked;
             start.cwd = options.cwd.as_ref().map(absolute);
         }
-        Program::Shell { cwd, install_dir } => {
+        Program::Shell { cwd, install_dir, secrets } => {
             let output = prepare_shell(&mut start, &task.command)?;
             start
                 .environment
                 .extend(install_dir.iter().map(|dir| (INSTALL_VARIABLE.to_owned(), dir.display().to_string())));
+            start.secret_variables = task.options.secrets.as_slice().to_vec();
+            for name in &start.secret_variables {
+                start.environment.push((name.clone(), secrets.read(name)?));
+            }
             start.rules = ExitRules { output, no_retry_exit_codes: Vec::new(), is_shell: true };
             start.cwd = cwd.as_ref().map(absolute);
         }

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use antfarm_model::{Manifest, Name};
 use antfarm_protocol::session::{Command, Files, Task};
 
-use crate::config::{BUILT_IN, ForagerConfig, ForagerOptions, OnMasked, ProgramOptions};
+use crate::config::{BUILT_IN, ForagerConfig, ForagerOptions, OnMasked, ProgramOptions, Secrets};
 use crate::executor::built_in::BuiltIn;
 use crate::keeper_level::KeeperLevel;
 
@@ -24,7 +24,7 @@ pub(crate) enum Program {
     /// A program that a `[tools.NAME]` table of the configuration defines.
     Configured { command: Vec<String>, options: ProgramOptions },
     /// The shell that executes a node's `run` command.
-    Shell { cwd: Option<PathBuf>, install_dir: Option<PathBuf> },
+    Shell { cwd: Option<PathBuf>, install_dir: Option<PathBuf>, secrets: Secrets },
 }
 
 impl Program {
@@ -77,9 +77,12 @@ impl Tools {
             let options = options.programs.get(name).cloned().unwrap_or_default();
             (name.clone(), Program::Configured { command: program.command.clone(), options })
         });
-        let shell = options
-            .allow_shell
-            .then(|| (Manifest::shell().name, Program::Shell { cwd: options.shell_cwd.clone(), install_dir }));
+        let shell = options.allow_shell.then(|| {
+            (
+                Manifest::shell().name,
+                Program::Shell { cwd: options.shell_cwd.clone(), install_dir, secrets: options.secrets.clone() },
+            )
+        });
         let programs = configured.chain(shell).filter_map(|(name, program)| {
             if program.keeper_level() > keeper {
                 tracing::warn!(tool = %name, "the keeper is too old for this tool; restart the forager while idle to offer it");
@@ -108,6 +111,13 @@ impl Tools {
             Command::Worker(worker) => Some(worker.call()?.worker),
             Command::Tool(_) | Command::Script(_) => self.is_persistent(task).then(|| task.tool.to_string()),
         }
+    }
+
+    pub(crate) fn has_secrets(&self, task: &Task) -> bool {
+        task.options.secrets.as_slice().iter().all(|name| {
+            matches!(self.find(&task.tool), Some(Tool::Program(program))
+                if matches!(&**program, Program::Shell { secrets, .. } if secrets.has(name)))
+        })
     }
 
     /// The attempt's files. A tool that may not receive files runs without the bundle.

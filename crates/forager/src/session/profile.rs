@@ -14,7 +14,7 @@ pub(crate) fn profile(config: &ForagerConfig, options: &ForagerOptions, level: P
         tracing::info!(enforcement = enforcement.as_str(), "capacity: {capacity}");
         ForagerResources { capacity, enforcement }
     });
-    Profile { labels: labels(&config.labels), resources }
+    Profile { labels: labels(&config.labels), resources, secrets: options.secrets.names() }
 }
 
 /// Labels beyond the limits are omitted instead of refused, because 0.1.0 accepted any labels.

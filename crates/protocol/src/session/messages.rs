@@ -1,6 +1,6 @@
 //! The messages of each direction, at all protocol levels.
 
-use antfarm_model::{Epoch, Incarnation, Labels};
+use antfarm_model::{Epoch, Incarnation, Labels, SecretNames};
 use serde::{Deserialize, Serialize};
 
 use super::{Assignment, AttemptEnd, is_default};
@@ -111,4 +111,6 @@ pub struct Profile {
     /// A forager without it is assigned no attempt with a request.
     #[serde(skip_serializing_if = "is_default")]
     pub resources: Option<ForagerResources>,
+    #[serde(skip_serializing_if = "is_default")]
+    pub secrets: SecretNames,
 }

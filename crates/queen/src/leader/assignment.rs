@@ -109,6 +109,7 @@ fn task(state: &State, graph: &GraphRecord, id: InstanceId, args: JsonText) -> O
             accept,
             files: task_files::of_node(state, shape, node),
             resources: shape.request(node),
+            secrets: shape.secrets(node).clone(),
             ..Options::default()
         },
     }))

@@ -1,4 +1,4 @@
-//! Commits each forager's protocol level, labels, capacity and prefetch offer to the state, for task placement.
+//! Commits each forager's protocol level, labels, capacity, names of secrets and prefetch offer to the state, for task placement.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -50,7 +50,7 @@ impl DetailRecorder {
             if let Some(Prefetch { depth, tools }) = connection.prefetch.take() {
                 commands.push(Command::Lease(LeaseCommand::SetPrefetch { forager, incarnation, depth, tools }));
             }
-            let (level, Profile { labels, resources }) = (connection.level(), &connection.profile);
+            let (level, Profile { labels, resources, secrets }) = (connection.level(), &connection.profile);
             let capacity =
                 resources.clone().map(|it| ForagerCapacity { resources: it.capacity, enforcement: it.enforcement });
             context.read(|state| {
@@ -61,6 +61,13 @@ impl DetailRecorder {
                 if state.follows(Rule::Resources) && state.forager_capacity(forager) != capacity.as_ref() {
                     let capacity = capacity.map(Arc::new);
                     commands.push(ResourceCommand::SetCapacity { forager, incarnation, capacity }.into());
+                }
+                if state.follows(Rule::Secrets) && state.forager_secrets(forager) != secrets {
+                    commands.push(Command::Lease(LeaseCommand::SetSecrets {
+                        forager,
+                        incarnation,
+                        secrets: secrets.clone(),
+                    }));
                 }
                 if state.forager_labels(forager).map_or(!labels.is_empty(), |stored| stored != labels) {
                     commands.push(Command::Lease(LeaseCommand::SetLabels {

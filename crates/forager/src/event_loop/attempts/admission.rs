@@ -73,6 +73,10 @@ impl Attempts {
         if let Some(reason) = self.reject_reason(assign, draining) {
             return Some(Ending::Rejected(reason));
         }
+        // The leader assigned such an attempt to an earlier process, which had other secrets.
+        if !self.tools.has_secrets(&assign.task) {
+            return Some(Ending::Returned);
+        }
         if assign.task.options.resources.clone().is_some_and(|request| !self.allocate(assign, request)) {
             return Some(Ending::Rejected(RejectReason::NoSlot));
         }
@@ -111,7 +115,13 @@ impl Attempts {
         let name = (request.amount(&Resource::Gpus) > 0).then(|| self.tools.worker_name(&assign.task)).flatten();
         let bundle = assign.task.options.files.as_ref().and_then(|files| files.bundle);
         let is_guarded = assign.task.effects == EffectClass::Guarded;
-        let worker = name.map(|name| GpuWorker { name, bundle, is_guarded, request: request.clone() });
+        let worker = name.map(|name| GpuWorker {
+            name,
+            bundle,
+            is_guarded,
+            secrets: assign.task.options.secrets.clone(),
+            request: request.clone(),
+        });
         self.allocations.allocate(assign.attempt, request, worker.as_ref())
     }
 

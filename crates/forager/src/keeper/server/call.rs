@@ -69,8 +69,12 @@ impl Call {
 }
 
 impl WorkerKind {
-    /// Whether `other` is the same declared tool with another configuration or secret.
+    /// Whether `other` is the same declared tool with another configuration or secret, or the same script with an
+    /// earlier value of its secrets.
     pub(super) fn replaces(&self, other: &Self) -> bool {
-        self.tool.is_some() && self.tool == other.tool && self.program != other.program
+        let (new, old) = (&self.program, &other.program);
+        let is_same_script = (&new.command, &new.secret_variables) == (&old.command, &old.secret_variables);
+        self.tool == other.tool
+            && if self.tool.is_some() { new != old } else { is_same_script && new.environment != old.environment }
     }
 }

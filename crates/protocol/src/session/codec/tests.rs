@@ -243,6 +243,7 @@ fn an_older_forager_is_not_sent_what_it_cannot_obey() {
         files: Some(Files { bundle: Some(ContentDigest([7; 32])), ..Files::default() }),
         ..Options::default()
     };
+    let secrets = antfarm_model::SecretNames::new(["A"]).expect("it is a name");
     let keyed = Assignment { item_key: Some("k".into()), ..assignment("t", "1", Options::default()) };
     for (assignment, lowest) in [
         (assignment("t", "1", Options { grace_ms: 1, accept: Acceptance::WithSlot, ..bundle() }), 1),
@@ -251,6 +252,7 @@ fn an_older_forager_is_not_sent_what_it_cannot_obey() {
         (assignment("t", "1", Options { resources: None, ..all_options() }), 3),
         (assignment("t", "1", Options { files: None, ..all_options() }), 3),
         (keyed, 3),
+        (assignment(SHELL_TOOL, r#"{"run":"a"}"#, Options { secrets, ..Options::default() }), 4),
     ] {
         let first = (1..=4).find(|level| assignment.unsupported_at(ProtocolLevel(*level)).is_none());
         assert_eq!(first, Some(lowest), "{assignment:?}");

@@ -144,7 +144,16 @@ async fn programs_get_a_higher_oom_score_and_the_error_for_an_external_sigkill_m
 async fn a_shell_command_gets_its_arguments_only_as_environment_variables() {
     let dir = Script::new("");
     let shell = async |args: &str| {
-        finish(&dir, Tool::Program(Arc::new(Program::Shell { install_dir: None, cwd: None })), args).await
+        finish(
+            &dir,
+            Tool::Program(Arc::new(Program::Shell {
+                install_dir: None,
+                cwd: None,
+                secrets: crate::config::Secrets::default(),
+            })),
+            args,
+        )
+        .await
     };
     let args = r#"{"run": "cat; printf '%s|' \"$A\" \"$B\"", "env": {"A": "$(exit 1); *", "B": [1.0, null]}}"#;
     assert_eq!(shell(args).await, ("null".to_owned(), "$(exit 1); *|[1.0, null]|".to_owned()));
@@ -188,7 +197,11 @@ async fn a_name_is_searched_on_the_programs_path_and_its_variables_do_not_reach_
 #[tokio::test]
 async fn a_run_command_that_is_killed_below_its_shell_ends_by_a_signal() {
     let script = Script::new("exit 137");
-    let shell = Tool::Program(Arc::new(Program::Shell { cwd: None, install_dir: None }));
+    let shell = Tool::Program(Arc::new(Program::Shell {
+        cwd: None,
+        install_dir: None,
+        secrets: crate::config::Secrets::default(),
+    }));
     let cases = [
         (shell.clone(), r#"{"run":"sh -c 'kill -KILL $$'; true","env":{}}"#, FailureKind::Signal),
         (shell.clone(), r#"{"run":"sh -c 'kill -TERM $$'; true","env":{}}"#, FailureKind::Signal),

@@ -169,17 +169,10 @@ impl Forager {
             append_dirs: options.append_confinement(),
             result_bytes,
         };
-        let session_context = session_context(&env, dialer, events, (&config, &options), level);
+        let sessions = session_context(&env, dialer, events, (&config, &options), level);
         let (tools, config) = (Tools::of(&config, &options, install_dir, level), Arc::new(config));
-        let cluster = Cluster::connect(
-            session_context,
-            Arc::clone(&config),
-            tools.names(),
-            host.keeper,
-            binding,
-            epoch,
-            identity,
-        );
+        let cluster =
+            Cluster::connect(sessions, Arc::clone(&config), tools.names(), host.keeper, binding, epoch, identity);
         let logs = AttemptLogs::new(logs, keeper.clone());
         let runner = Runner::new(context, keeper, attempt_events);
         let lease = Lease::inherited(lease, Suspension::since(env.boot_time(), env.monotonic()));

@@ -59,7 +59,7 @@ pub fn failure_cause(message: &str) -> String {
     let mut lines = message.split(['\n', '\r']).map(str::trim_end).filter(|line| !line.is_empty());
     let first = lines.next().unwrap_or_default();
     let own = without_prefixes(first);
-    let (prefixes, mut log) = (&first[..first.len() - own.len()], Vec::from_iter(lines));
+    let (prefixes, mut log) = (&first[..first.len() - own.len()], lines.collect::<Vec<_>>());
     log.pop_if(|last| last.starts_with(LEADER_NOTE));
     let cause = if let Some((summary, start)) = split_summary(own, &EXIT_SUMMARIES) {
         log.splice(..0, Some(start).filter(|start| !start.is_empty()));
@@ -121,7 +121,7 @@ fn error_line(log: &[&str]) -> Option<String> {
             Rank::Label | Rank::Exception if is_frame(at) => Rank::Phrase,
             _ if is_frame(at) => Rank::Ordinary,
             _ if std::mem::replace(&mut in_traceback, line.ends_with("(most recent call last):")) => Rank::Exception,
-            rank => rank,
+            rank @ (Rank::Ordinary | Rank::Phrase | Rank::Label | Rank::Exception) => rank,
         };
         position += usize::from(!is_frame(at));
         (rank > Rank::Ordinary, rank > Rank::Ordinary || !is_frame(at), position + rank as usize * LINES_PER_RANK, at)

@@ -19,6 +19,7 @@ pub(crate) const SIGKILL: i32 = 9;
 
 /// The forager's request to run a program. A keeper obeys every field, or refuses the attempt.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[expect(clippy::struct_field_names, reason = "`reports_start` is about the event, not this record")]
 pub(crate) struct Start {
     pub(crate) attempt: AttemptRef,
     /// A number that identifies the attempt's processes, and is set in their environment.

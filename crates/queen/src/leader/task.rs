@@ -386,7 +386,7 @@ impl Task {
             (ToQueen::Ended(end), _) => self.on_report(id, Report::Ended(end)),
             (ToQueen::Log(chunk), _) => connection.on_log(chunk.request, ForagerLog::Chunk(chunk)),
             (ToQueen::LogTail(log), _) => {
-                connection.on_log(log.request, ForagerLog::Tail(log.found.then_some(log.text)))
+                connection.on_log(log.request, ForagerLog::Tail(log.found.then_some(log.text)));
             }
             (ToQueen::History(chunk), _) => connection.on_history(chunk),
             (ToQueen::Goodbye(goodbye), Some(leadership)) => leadership.on_goodbye(id, goodbye),

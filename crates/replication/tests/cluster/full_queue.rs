@@ -61,13 +61,17 @@ fn engine_that_can_hang(id: u64, hanging: Arc<AtomicU64>) -> Arc<QueuedEngine> {
     let engine = SegmentEngine::open_by_hand(Arc::new(MemoryDisk::new()), Path::new("/log"), 1 << 20);
     let engine = Arc::new(engine.expect("it is empty"));
     let weak = Arc::downgrade(&engine);
-    std::thread::spawn(move || {
-        while let Some(engine) = weak.upgrade() {
-            if hanging.load(Ordering::Relaxed) != id {
-                engine.write_queued();
-            }
-            std::thread::sleep(Duration::from_millis(1));
+    let write_unless_closed = async move || {
+        let Some(engine) = weak.upgrade() else { return Some(()) };
+        if hanging.load(Ordering::Relaxed) != id {
+            engine.write_queued();
         }
+        None
+    };
+    // The writer needs a runtime of its own, because a full queue blocks the test's only worker.
+    std::thread::spawn(move || {
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build().expect("a runtime");
+        runtime.block_on(eventually("the engine is closed", write_unless_closed));
     });
     engine
 }

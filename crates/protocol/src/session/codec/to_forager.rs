@@ -66,15 +66,20 @@ impl Format {
         };
         Box::new(messages.chunk_by(move |one, next| carrier(one) == carrier(next)).flat_map(move |run| {
             if carrier(&run[0]) == Carrier::List {
-                let assignment = |message| if let &ToForager::Assign(ref it) = message { Some(it) } else { None };
-                return lists::encode(run.iter().filter_map(assignment), self);
+                return lists::encode(run.iter().filter_map(as_assignment), self);
             }
             let mut split = Split::default();
-            run.iter().for_each(|message| split.add(message));
+            for message in run {
+                split.add(message);
+            }
             let (extensions, messages) = split.finish();
             self.first_level(extensions, messages)
         }))
     }
+}
+
+fn as_assignment(message: &ToForager) -> Option<&Assignment> {
+    if let ToForager::Assign(assignment) = message { Some(assignment) } else { None }
 }
 
 /// The released messages that stand for a run of messages.

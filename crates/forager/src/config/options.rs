@@ -187,14 +187,14 @@ impl ForagerConfig {
         let invalid = |error: toml::de::Error| ConfigError::Toml(error.to_string());
         let mut table: Table = text.parse().map_err(invalid)?;
         let misplaced = misplaced_keys(&table);
+        if !misplaced.is_empty() {
+            return Err(ConfigError::Toml(misplaced.join("\n")));
+        }
         let options: Table = KEYS.iter().filter_map(|key| Some(((*key).to_owned(), table.remove(*key)?))).collect();
         let mut has_options = !options.is_empty();
         let mut options: ForagerOptions = options.try_into().map_err(invalid)?;
         options.auto_prefetch = !table.contains_key("prefetch");
 
-        if !misplaced.is_empty() {
-            return Err(ConfigError::Toml(misplaced.join("\n")));
-        }
         options.programs = toml::from_str::<ProgramsDocument>(text).map_err(invalid)?.tools;
         options.programs.retain(|_, program| *program != ProgramOptions::default());
         let tools = table.get_mut("tools").and_then(Value::as_table_mut).into_iter().flatten();
@@ -257,7 +257,7 @@ impl ForagerConfig {
         options.store.iter().try_for_each(StoreConfig::check).map_err(|error| ConfigError::Toml(error.to_string()))
     }
 
-    /// Returns an error message for each key under `[tools]` or `[resources]` that belongs elsewhere, so that all can
+    /// Returns an error message for each key under `[tools]`, `[resources]` or `[secrets]` that belongs elsewhere, so that all can
     /// be reported together.
     #[doc(hidden)]
     pub fn misplaced_keys(text: &str) -> Vec<String> {
@@ -356,6 +356,25 @@ mod tests {
         assert!(
             parse("http://", "[resources]\nslots = 32").is_err_and(|error| error.to_string().contains("move it above"))
         );
+    }
+
+    #[test]
+    fn secrets_round_trip_and_mistakes_in_them_are_named_without_their_values() {
+        let (config, options) = parse("", "allow_shell = true\n[secrets]\nDB = 'hunter2'").expect("it is valid");
+        let printed = config.print_with_options(&options).expect("it is UTF-8");
+        assert_eq!(ForagerConfig::parse_with_options(&printed), Ok((config, options.clone())));
+        let problems = options.resolved_in(Path::new("/none")).unusable_paths();
+        assert_eq!(problems, ["secrets.DB: cannot use its file: No such file or directory (os error 2)"]);
+        for (text, cause) in [
+            ("[secrets]\nDB = 'hunter2'", "needs `allow_shell"),
+            ("allow_shell = true\n[secrets]\nDB = 271828", "secrets.DB: must name"),
+            ("[secrets]\nshell_cwd = 'hunter2'", "move it above"),
+            ("[secrets]\ndb-password = 'hunter2'", "A-Z"),
+        ] {
+            let checked = parse("", text).and_then(|(config, options)| config.check_with_options(&options));
+            let error = checked.expect_err(text).to_string();
+            assert!(error.contains(cause) && !error.contains("hunter2") && !error.contains("271828"), "{error}");
+        }
     }
 
     #[test]

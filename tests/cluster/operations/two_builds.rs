@@ -26,7 +26,7 @@ const WRITES_PER_STEP: usize = 30;
 
 pub(crate) const V0_1_0: Release = Release { version: "0.1.0", level: 1 };
 pub(crate) const V0_1_1: Release = Release { version: "0.1.1", level: 2 };
-const V0_2_0: Release = Release { version: "0.2.0", level: 3 };
+pub(crate) const V0_2_0: Release = Release { version: "0.2.0", level: 3 };
 const RELEASES: [Release; 3] = [V0_1_0, V0_1_1, V0_2_0];
 
 #[derive(Clone, Copy)]

@@ -2,7 +2,10 @@
 
 use std::path::Path;
 
+use antfarm_testkit::binary;
+
 use super::*;
+use crate::operations::two_builds::V0_2_0;
 
 const VALUE: &str = "wJalrXUtn/K7MDENG";
 const SECRETS: &str = "[secrets]\nDB = 'db'\nAPI = 'api'\n";
@@ -23,11 +26,15 @@ fn start() -> Cluster {
 
 /// Restarts the second forager with these secrets, and leaves its programs running.
 fn set_secrets(cluster: &Cluster, secrets: &str) {
+    restart(cluster, secrets, binary());
+}
+
+fn restart(cluster: &Cluster, secrets: &str, binary: &Path) {
     let file = "forager-2.toml";
     let config = std::fs::read_to_string(cluster.scratch().path(file)).expect("it has a configuration");
     cluster.scratch().write(file, &format!("{}\n{secrets}", config.replace(SECRETS, "")));
     assert!(cluster.forager(2).hang_up().success());
-    cluster.forager(2).start();
+    cluster.forager(2).start_with(binary);
 }
 
 fn submit(cluster: &Cluster, id: &str, node: &Value) {
@@ -37,6 +44,23 @@ fn submit(cluster: &Cluster, id: &str, node: &Value) {
 fn result(cluster: &Cluster, id: &str) -> Value {
     cluster.wait_for_success(id, GRAPH_TIMEOUT);
     show(cluster, &format!("{id}/n"))["result"].clone()
+}
+
+/// Starts a program on the second forager that waits for the file `ID.go`, and then prints `DB`.
+fn start_printing(cluster: &Cluster, id: &str, secrets: &[&str]) {
+    let [runs, go] = ["runs", "go"].map(|name| cluster.scratch().path(&format!("{id}.{name}")));
+    let run = r#"touch "$RUNS"; until [ -e "$GO" ]; do sleep 0.02; done; echo "$DB""#;
+    let args = json!({"RUNS": runs, "GO": go});
+    submit(cluster, id, &json!({"run": run, "output": "text", "secrets": secrets, "args": args, "pin": "forager-2"}));
+    wait_until("the program to run", SHORT_TIMEOUT, || Ok(std::fs::metadata(&runs)?));
+}
+
+fn submit_and_see_it_wait(cluster: &Cluster, id: &str) {
+    submit(cluster, id, &json!({"run": "echo $DB", "output": "text", "secrets": ["DB"]}));
+    wait_until("the node to wait for the secret", SHORT_TIMEOUT, || {
+        ensure!(cluster.antfarm(&["node", "explain", &format!("{id}/n")]).exits(0).stdout.contains("the secret DB"));
+        Ok(())
+    });
 }
 
 fn files_with_value(path: &Path) -> Vec<String> {
@@ -106,18 +130,11 @@ fn workers_are_shared_only_by_the_same_secrets_and_a_rotation_replaces_them() {
 fn a_program_stays_masked_after_its_forager_has_lost_the_secret() {
     let cluster = start();
     set_secrets(&cluster, SECRETS);
-    let [runs, go] = ["runs", "go"].map(|name| cluster.scratch().path(name));
-    let run = r#"touch "$RUNS"; until [ -e "$GO" ]; do sleep 0.02; done; echo "$DB""#;
-    submit(&cluster, "g", &json!({"run": run, "output": "text", "secrets": ["DB"], "args": {"RUNS": runs, "GO": go}}));
-    wait_until("the program to run", SHORT_TIMEOUT, || Ok(std::fs::metadata(&runs)?));
+    start_printing(&cluster, "g", &["DB"]);
     set_secrets(&cluster, "");
-    cluster.scratch().write("go", "");
+    cluster.scratch().write("g.go", "");
     assert_eq!(result(&cluster, "g"), "***");
-    submit(&cluster, "later", &json!({"run": "true", "secrets": ["DB"]}));
-    wait_until("the node to wait for the secret", SHORT_TIMEOUT, || {
-        ensure!(cluster.antfarm(&["node", "explain", "later/n"]).exits(0).stdout.contains("the secret DB"));
-        Ok(())
-    });
+    submit_and_see_it_wait(&cluster, "later");
 }
 
 #[test]
@@ -154,4 +171,26 @@ fn dev_runs_the_manuals_example_and_refuses_a_mistaken_secret_without_repeating_
     }
     let done = dev("--secret DB_PASSWORD=db").exits(0);
     assert_eq!(done.json()["graphs"][0]["results"], json!({"check": "the password has 17 characters"}));
+}
+
+#[test]
+#[ignore = "needs the released binaries in ANTFARM_RELEASES"]
+fn with_two_builds_a_secret_stays_masked_through_a_rollback_and_works_with_the_keeper_of_0_2_0() {
+    let cluster = start();
+    set_secrets(&cluster, SECRETS);
+    start_printing(&cluster, "running", &["DB"]);
+    restart(&cluster, "", &V0_2_0.binary());
+    cluster.scratch().write("running.go", "");
+    assert_eq!(result(&cluster, "running"), "***");
+    submit_and_see_it_wait(&cluster, "waiting");
+
+    assert!(cluster.forager(2).stop().success());
+    cluster.forager(2).start();
+    start_printing(&cluster, "busy", &[]);
+    let keeper = cluster.forager(2).keeper();
+    set_secrets(&cluster, SECRETS);
+    assert_eq!(result(&cluster, "waiting"), "***");
+    assert_eq!(cluster.forager(2).keeper(), keeper);
+    cluster.scratch().write("busy.go", "");
+    assert_eq!(result(&cluster, "busy"), "");
 }

@@ -333,6 +333,10 @@ fn misplaced_keys(file: &Table) -> Vec<String> {
                 errors.push(format!(
                     "tools.{name}.{key}: belongs to the manifest; remove it here, and use `antfarm tool apply`"
                 ));
+            } else if key == "secrets" {
+                errors.push(format!(
+                    "tools.{name}.secrets: a tool has `secret_env`, and [secrets] is for nodes with `run`"
+                ));
             } else if KEYS.contains(&key.as_str()) {
                 errors.push(format!("tools.{name}.{key}: is not a key of a tool; {TOP_LEVEL_HINT}"));
             }

@@ -18,9 +18,10 @@ const COMPLETE_SUMMARIES: [&str; 2] = ["out of memory: killed ", "the program su
 const LEADER_NOTE: &str = "(feature level 1 ";
 
 /// Lowercase phrases that suggest an error.
-const ERROR_PHRASES: [&str; 12] = [
+const ERROR_PHRASES: [&str; 13] = [
     "error",
     "failed",
+    "failure",
     "cannot",
     "can't",
     "could not",
@@ -112,8 +113,9 @@ fn split_summary<'a>(line: &'a str, beginnings: &[&str]) -> Option<(&'a str, &'a
 /// The line that most likely names the error. If it ends with a colon, as a Rust panic does, the next line is added.
 fn error_line(log: &[&str]) -> Option<String> {
     let is_indented = |at: usize| log.get(at).is_some_and(|line| line.starts_with(char::is_whitespace));
-    // Go prints each frame as an unindented call with an indented position.
-    let is_frame = |at: usize| is_indented(at) || (is_indented(at + 1) && is_call(log[at]));
+    // Go prints each frame as an unindented call with an indented position. A trace of `set -x` is no message either.
+    let is_frame =
+        |at: usize| is_indented(at) || log[at].starts_with("+ ") || (is_indented(at + 1) && is_call(log[at]));
     let (mut position, mut in_traceback) = (0, false);
     let ranked = log.iter().enumerate().map(|(at, line)| {
         let rank = match rank(line) {

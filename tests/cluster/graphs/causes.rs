@@ -46,3 +46,15 @@ fn a_bash_command_is_shown_without_the_script_that_starts_bash() {
     assert_eq!([&node["command"], &node["shell"]], [COMMAND, "bash"]);
     assert_eq!(node["args"], json!({"run": COMMAND, "shell": "bash", "env": {}}));
 }
+
+#[test]
+fn the_parent_of_a_sub_graph_shows_the_error_at_the_end_of_a_long_log() {
+    let dev = dev();
+    let inner = json!({"run": "seq 900 >&2; echo 'ERROR: no rows' >&2; exit 1", "retries": 0});
+    let graph = json!({"id": "g", "nodes": {"deep": {"graph": {"nodes": {"load": inner}}}}});
+    let _ = dev.command(&["submit", "--wait", "-"]).stdin(&graph.to_string()).run().exits(1);
+    let node = dev.command(&["node", "show", "g/deep", "--json"]).run().exits(0).json();
+    assert!(node["reason"].as_str().is_some_and(|reason| reason.ends_with("900\nERROR: no rows")), "{node}");
+    let explained = dev.command(&["node", "explain", "g/deep"]).run().exits(0).stdout;
+    assert!(explained.contains("deep.load failed in its sub-graph: exit code 1: ERROR: no rows"), "{explained}");
+}

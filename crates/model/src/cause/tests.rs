@@ -28,6 +28,13 @@ fn the_cause_of_a_python_trace_is_its_last_exception() {
 }
 
 #[test]
+fn the_trace_of_a_shells_clean_up_is_not_the_cause() {
+    assert_eq!(failure_cause("exit code 1: + unzip a\nnot an archive\n+ rm -f a"), "exit code 1: not an archive");
+    let last = "tar: Exiting with failure status due to previous errors";
+    check_log(&format!("+ tar xf a\n{last}\n+ rm -f a"), last);
+}
+
+#[test]
 fn the_cause_of_a_rust_panic_has_its_message() {
     let trace = "\nthread 'main' panicked at src/main.rs:2:5:\nno rows\nstack backtrace:\n   0: main\nnote: run with `RUST_BACKTRACE=full`";
     check_log(trace, "thread 'main' panicked at src/main.rs:2:5: no rows");

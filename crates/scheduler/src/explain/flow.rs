@@ -80,7 +80,7 @@ impl View<'_> {
         let cause = graph.instance(node, index).filter(|cause| cause.state == InstanceState::Failed);
         Some(FlowReason::ChildEnded {
             name: graph.instance_name(node, index),
-            why: cause.and_then(|it| it.text.as_deref()).map(str::to_owned),
+            why: cause.and_then(|it| it.text.as_deref()).map(antfarm_model::failure_cause),
         })
     }
 

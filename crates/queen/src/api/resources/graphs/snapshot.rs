@@ -365,9 +365,10 @@ impl GraphSnapshot {
 
     /// Why an instance has no result, in full and as one line.
     fn reason_and_cause(&self, NodeRef { node, index }: NodeRef) -> Option<(String, String)> {
-        let instance = self.graph.instance(node, index?).filter(|one| one.state != InstanceState::Succeeded)?;
-        let cause = failure_cause(&for_display(&self.graph.failure_message(node, index?)?));
-        Some((for_display(instance.text.as_deref()?), cause))
+        self.graph.instance(node, index?).filter(|one| one.state != InstanceState::Succeeded)?;
+        let reason = for_display(&self.graph.failure_message(node, index?)?);
+        let cause = failure_cause(&reason);
+        Some((reason, cause))
     }
 }
 

@@ -128,7 +128,7 @@ impl MissingSecrets {
         let (Self::Nowhere(names) | Self::NotTogether(names)) = self;
         let (them, name) = if let [name] = names.as_slice() { ("it", name.as_str()) } else { ("them", "NAME") };
         format!(
-            "add {them} to `[secrets]` in the forager's configuration and restart that forager, or use \
+            "add {them} to `[secrets]` in the forager's configuration and reload that forager, or use \
              `antfarm dev --secret {name}=FILE`"
         )
     }

@@ -80,7 +80,10 @@ impl Warnings<'_> {
                 for (name, value) in variables {
                     let path = Path::Key(&args_path, &name.text);
                     let site = if is_code_variable(&name.text) { Site::CodeVariable } else { Site::Value };
-                    let unexpanded = value.as_str().and_then(|text| command::unexpanded(&name.text, text));
+                    let unexpanded = value.as_str().and_then(|text| {
+                        command::unexpanded_secret(&name.text, text, |used| scope.graph.is_secret(node, used))
+                            .or_else(|| command::unexpanded(&name.text, text))
+                    });
                     self.add(&path, value.position, unexpanded);
                     self.value(value, &path, site, scope);
                 }

@@ -26,10 +26,10 @@ async fn a_submission_warns_once_about_each_set_of_secrets_that_no_forager_has()
         lines,
         [
             "nodes.a.secrets: no forager that could run it has the secrets A, B, so the node waits; add them to \
-             `[secrets]` in the forager's configuration and restart that forager, or use \
+             `[secrets]` in the forager's configuration and reload that forager, or use \
              `antfarm dev --secret NAME=FILE`",
             "nodes.s.graph.nodes.c.secrets: no forager that could run it has the secret C, so the node waits; add it \
-             to `[secrets]` in the forager's configuration and restart that forager, or use \
+             to `[secrets]` in the forager's configuration and reload that forager, or use \
              `antfarm dev --secret C=FILE`",
         ]
     );

@@ -186,13 +186,13 @@ fn explain_names_the_missing_secrets_and_how_to_provide_them() {
     assert_eq!(cluster.work(), [""; 0]);
     expect![[r#"
         no_forager_with_secrets: no forager that could run it has the secret C
-          → add it to `[secrets]` in the forager's configuration and restart that forager, or use `antfarm dev --secret C=FILE`
+          → add it to `[secrets]` in the forager's configuration and reload that forager, or use `antfarm dev --secret C=FILE`
         no_forager_with_secrets: no forager that could run it has the secrets C, D
-          → add them to `[secrets]` in the forager's configuration and restart that forager, or use `antfarm dev --secret NAME=FILE`
+          → add them to `[secrets]` in the forager's configuration and reload that forager, or use `antfarm dev --secret NAME=FILE`
         no_forager_with_secrets: no forager that could run it has all of the secrets A, B
-          → add them to `[secrets]` in the forager's configuration and restart that forager, or use `antfarm dev --secret NAME=FILE`
+          → add them to `[secrets]` in the forager's configuration and reload that forager, or use `antfarm dev --secret NAME=FILE`
         no_forager_with_secrets: it is pinned to forager x, which does not have the secret B
-          → add it to `[secrets]` in the forager's configuration and restart that forager, or use `antfarm dev --secret B=FILE`
+          → add it to `[secrets]` in the forager's configuration and reload that forager, or use `antfarm dev --secret B=FILE`
         no_forager_available: no forager with the tool antfarm.shell can take it: z is lost
           → start z, or repair its connection to the queens
     "#]].assert_eq(&["a", "b", "c", "d", "e"].map(|node| cluster.explain("g", node)).concat());

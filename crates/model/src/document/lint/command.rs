@@ -43,6 +43,14 @@ pub(super) fn unexpanded(name: &str, value: &str) -> Option<String> {
     Some(format!("{} is not expanded in args; write the full value, or export the variable in run", quote(found)))
 }
 
+/// Warns about a variable in `args` whose value refers to one of the node's secrets.
+pub(super) fn unexpanded_secret(name: &str, value: &str, is_secret: impl Fn(&str) -> bool) -> Option<String> {
+    let after = ["$", "secrets."].into_iter().flat_map(|mark| value.split(mark).skip(1));
+    let mut used = after.filter_map(|rest| rest.trim_start_matches('{').split(|it| !is_name_char(it)).next());
+    let secret = used.find(|used| is_secret(used))?;
+    Some(format!("the secret {secret} is not inserted into args; write export {name:.64}=\"${secret}\" in run"))
+}
+
 fn interpreter_line(text: &str) -> Option<String> {
     let line = text.strip_prefix("#!")?.lines().next()?;
     let names = |program| line.split(['/', ' ']).any(|word| word == program);

@@ -5,6 +5,7 @@ from __future__ import annotations
 import math
 import os
 import sys
+import warnings
 from collections.abc import Iterator, Mapping
 from contextlib import closing, contextmanager, suppress
 from pathlib import Path
@@ -17,7 +18,7 @@ from ..build.contents import Entry
 from ..build.handles import Condition
 from ..build.node import handles_in
 from ..build.scope import Scope
-from ..errors import GraphError, RunFailed
+from ..errors import GraphError, GraphWarning, RunFailed
 from .progress import Progress
 from .results import Results
 
@@ -34,6 +35,7 @@ class Run:
     def __init__(self, client: Client, id: str, scope: Scope, local_files: Mapping[str, Entry]) -> None:
         self.client, self.id = client, id
         self._scope, self._local_files = scope, local_files
+        self._has_warned = False
 
     def __repr__(self) -> str:
         return f"<Run {self.id}>"
@@ -102,6 +104,7 @@ class Run:
                 with suppress(WaitTimeoutError):
                     report = self.client.wait(self.id, timeout=max(0, min(progress.interval, deadline - monotonic())))
                     progress.draw(report)
+                    self._warn_if_masked(report)
                     return report
                 if monotonic() >= deadline:
                     raise WaitTimeoutError(f"{self.id} did not finish within {timeout:g} s; it is not cancelled")
@@ -111,6 +114,14 @@ class Run:
                 except UnavailableError:
                     if monotonic() - answered > OUTAGE_SECONDS:
                         raise
+
+    def _warn_if_masked(self, report: views.Graph) -> None:
+        masked = report.get("masked_results")
+        if masked and not self._has_warned:
+            self._has_warned = True
+            names = ", ".join(masked["first"]) + (" and others" if masked["count"] > len(masked["first"]) else "")
+            message = f"masking changed the result of {names}: a secret was replaced by ***"
+            warnings.warn(message, GraphWarning, stacklevel=4)
 
     def _failure(self, report: views.Graph) -> RunFailed:
         troubles = report.get("troubles", [])

@@ -111,10 +111,13 @@ fn a_forager_mounts_only_its_own_secrets_and_lists_their_files() {
           overrides: {"1": {secrets: {API_TOKEN: {name: api, key: token}}}}"#;
     scratch.write("own.yaml", values);
     let foragers = helm(&scratch, "template --values=own.yaml --show-only=templates/foragers.yaml").exits(0).stdout;
-    let [_, first, second] = foragers.split("forager.toml: |").collect::<Vec<_>>()[..] else { panic!("{foragers}") };
+    let [files, first, second] = foragers.split("kind: StatefulSet").collect::<Vec<_>>()[..] else {
+        panic!("{foragers}")
+    };
     assert!(first.contains("key: password") && first.contains("path: DB_PASSWORD") && !first.contains("API_TOKEN"));
     assert!(second.contains("mountPath: /etc/antfarm/secrets") && second.contains("name: api"), "{second}");
-    let config: Table = second.split_once("---").expect("a ConfigMap").0.parse().expect("TOML");
+    let file = files.rsplit_once("forager.toml: |").and_then(|(_, rest)| rest.split_once("---"));
+    let config: Table = file.expect("a ConfigMap").0.parse().expect("TOML");
     let expected = toml! {
         API_TOKEN = "/etc/antfarm/secrets/API_TOKEN"
         DB_PASSWORD = "/etc/antfarm/secrets/DB_PASSWORD"

@@ -140,7 +140,8 @@ impl Cluster {
             match epoch.cmp(&self.epoch()) {
                 Ordering::Less if !planted(Bug::LowerEpochHeard) => {
                     self.stale_messages += 1;
-                    tracing::warn!(%epoch, seen = %self.epoch(), "rejected a message with a stale epoch");
+                    // Drills read this record, with its `kind`.
+                    tracing::warn!(kind = message.type_name(), %epoch, seen = %self.epoch(), "rejected a message with a stale epoch");
                     return Ok(false);
                 }
                 Ordering::Less | Ordering::Equal => {}
@@ -155,7 +156,7 @@ impl Cluster {
         let (addressee, own) = (message.addressee(), self.identity.incarnation());
         if addressee.is_some() && addressee != own {
             self.stale_messages += 1;
-            tracing::warn!(?addressee, ?own, "ignored a message for another incarnation");
+            tracing::warn!(kind = message.type_name(), ?addressee, ?own, "ignored a message for another incarnation");
             return Ok(false);
         }
         Ok(true)

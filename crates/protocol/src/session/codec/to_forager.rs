@@ -15,6 +15,28 @@ use crate::{
     TaskResources, UseArgs, Work,
 };
 
+impl ToForager {
+    /// The `type` of the oldest message that stands for this one. Logs use it, and drills look for it there.
+    pub fn type_name(&self) -> &'static str {
+        match self {
+            Self::Welcome(_) => "queen.welcome",
+            Self::HeartbeatAck(_) => "queen.heartbeat_ack",
+            Self::Refused(_) => "queen.refused",
+            Self::Limits(_) => "queen.limits",
+            Self::Store(_) => "queen.store",
+            Self::Assign(_) => "task.assign",
+            Self::Cancel(_) => "task.cancel",
+            Self::Recall(_) => "task.recall",
+            Self::Confirmed(_) => "task.confirmed",
+            Self::ReadLog(_) => "task.log_read",
+            Self::ReadLogTail(_) => "task.log_request",
+            Self::ReadHistory(_) => "queen.history_read",
+            Self::BundleChunk(_) => "queen.bundle_chunk",
+            Self::InputsPage(_) => "task.inputs",
+        }
+    }
+}
+
 impl Assignment {
     /// Why a forager of this level cannot obey the assignment, if so. Without a grace or `accept`, it takes the more
     /// careful course. A pure attempt needs no key, and a tool runs without a bundle that it may not receive.

@@ -75,11 +75,16 @@ fn masking(MaskedResults { count, first }: &MaskedResults) -> String {
 /// Lists the first instances that failed, expired or need a decision, each with its cause, and those whose result
 /// was masked.
 pub(crate) fn problem_lines(graph @ Graph { flow, .. }: &Graph) -> String {
+    // The hints below the summary name the log of the first failure.
+    let hinted = graph.troubles.iter().find(|trouble| trouble.state == "failed").map(|trouble| &trouble.id);
     let trouble = |trouble: &Trouble, note: &str| {
         let default_reason = if trouble.state == "expired" { "its deadline passed" } else { "no reason was recorded" };
         let cause = trouble.cause().unwrap_or_else(|| default_reason.to_owned());
         let forager = trouble.forager.as_ref().map(|name| format!(" (on forager {name})")).unwrap_or_default();
-        format!("  {} {}{note}: {cause}{forager}\n", trouble.id, trouble.state)
+        let has_more = trouble.reason.as_ref().is_some_and(|reason| reason.trim_end().contains('\n'));
+        let log = (has_more && hinted != Some(&trouble.id) && !flow.without_attempt.contains(&trouble.id))
+            .then(|| format!("    its log: antfarm node logs {}\n", hints::path(&graph.id, &trouble.id)));
+        format!("  {} {}{note}: {cause}{forager}\n{}", trouble.id, trouble.state, log.unwrap_or_default())
     };
     let all = graph.nodes.failed + graph.nodes.expired + graph.nodes.needs_decision;
     let listed = graph.troubles.len() + flow.tolerated_failures.len();

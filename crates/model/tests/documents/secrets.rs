@@ -136,7 +136,7 @@ fn a_secret_does_not_count_as_a_variable_that_the_node_forgot_to_set() {
 fn an_argument_that_refers_to_a_secret_gets_a_warning() {
     let about = |value| {
         let node = format!("{{run: x, secrets: [DB], args: {{P: '{value}'}}}}");
-        warnings(&format!("{{id: g, nodes: {{a: {node}}}}}")).into_iter().map(|it| it.message).collect::<Vec<_>>()
+        warnings(&format!("nodes: {{a: {node}}}")).into_iter().map(|it| it.message).collect::<Vec<_>>()
     };
     for value in ["$DB", "pg://me:${DB}@host", "{{ secrets.DB }}"] {
         assert_eq!(about(value), [r#"the secret DB is not inserted into args; write export P="$DB" in run"#]);

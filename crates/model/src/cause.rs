@@ -34,6 +34,17 @@ const ERROR_PHRASES: [&str; 13] = [
     "killed",
 ];
 
+/// Lowercase phrases that suggest an error only in a message of the form `program: text`.
+const DIAGNOSTIC_PHRASES: [&str; 11] =
+    ["not", "no", "invalid", "unexpected", "unknown", "unrecognized", "missing", "bad", "illegal", "corrupt", "exists"];
+
+/// Lowercase phrases with which a program says that it goes on after an error.
+const RECOVERY_PHRASES: [&str; 6] = ["retrying", "will retry", "ignored", "ignoring", "continuing", "falling back"];
+
+/// If at least this many lines follow the error, the cause also has the last one. Either can be the real cause: the
+/// program may have recovered, or its buffered standard output may have reached the log late.
+const DISTANT_LINES: usize = 12;
+
 /// A line loses to one of the next lower rank that comes at least this many lines later, because the program has
 /// probably recovered from the earlier error.
 const LINES_PER_RANK: usize = 6;
@@ -64,13 +75,18 @@ pub fn failure_cause(message: &str) -> String {
     log.pop_if(|last| last.starts_with(LEADER_NOTE));
     let cause = if let Some((summary, start)) = split_summary(own, &EXIT_SUMMARIES) {
         log.splice(..0, Some(start).filter(|start| !start.is_empty()));
-        error_line(&log).map_or_else(|| summary.to_owned(), |line| format!("{summary}: {line}"))
+        error_text(&log).map_or_else(|| summary.to_owned(), |line| format!("{summary}: {line}"))
     } else if let Some((summary, _)) = split_summary(own, &COMPLETE_SUMMARIES) {
         summary.to_owned()
     } else {
         // A worker's own error has no fixed form. If its log repeats it, that shows where it ends.
         let is_repeat = |line: &&str| own.strip_prefix(line).is_some_and(|rest| rest.starts_with(": "));
-        log.into_iter().rfind(is_repeat).unwrap_or(own).to_owned()
+        match log.iter().rposition(is_repeat) {
+            // The Python worker's log ends with the exception, whose message can have more lines.
+            Some(at) if log[..at].iter().chain([&own]).any(|line| begins_traceback(line)) => joined(&log[at..]),
+            Some(at) => log[at].to_owned(),
+            None => own.to_owned(),
+        }
     };
     without_middle(format!("{prefixes}{cause}"))
 }
@@ -110,27 +126,74 @@ fn split_summary<'a>(line: &'a str, beginnings: &[&str]) -> Option<(&'a str, &'a
     Some((line, ""))
 }
 
-/// The line that most likely names the error. If it ends with a colon, as a Rust panic does, the next line is added.
-fn error_line(log: &[&str]) -> Option<String> {
-    let is_indented = |at: usize| log.get(at).is_some_and(|line| line.starts_with(char::is_whitespace));
-    // Go prints each frame as an unindented call with an indented position. A trace of `set -x` is no message either.
-    let is_frame =
-        |at: usize| is_indented(at) || log[at].starts_with("+ ") || (is_indented(at + 1) && is_call(log[at]));
+/// The line of a log that most likely names an error, if any line suggests one.
+pub fn error_line(log: &str) -> Option<&str> {
+    let lines: Vec<&str> = log.split(['\n', '\r']).map(str::trim_end).filter(|line| !line.is_empty()).collect();
+    best_line(&lines).filter(|best| best.rank > Rank::Ordinary).map(|best| lines[best.at])
+}
+
+/// The error's line with those that continue its message, and the last line if that comes much later.
+fn error_text(log: &[&str]) -> Option<String> {
+    let Line { at, .. } = best_line(log)?;
+    let is_detail = |at: usize| {
+        let is_labelled = |line: &&str| ["DETAIL:", "HINT:", "LINE ", "- "].iter().any(|label| line.starts_with(label));
+        is_indented(log, at) || log.get(at).is_some_and(is_labelled)
+    };
+    // A line that ends with a colon, as that of a Rust panic does, announces the message.
+    let mut end = log.len().min(at + 1 + usize::from(log[at].ends_with(':')));
+    // Python alone prints the frames first, so what is indented after the exception is part of its message.
+    let before_frames = log[..at].iter().rfind(|line| !line.starts_with(char::is_whitespace));
+    if before_frames.is_some_and(|line| begins_traceback(line)) && !is_indented(log, at) {
+        while is_detail(end) || (is_detail(end + 1) && !begins_traceback(log[end])) {
+            end += 1;
+        }
+    }
+    let later: Vec<usize> = (end..log.len()).filter(|at| !is_frame(log, *at)).collect();
+    let last = later.last().filter(|_| later.len() >= DISTANT_LINES);
+    Some(joined(&log[at..end]) + &last.map(|at| format!(" … {}", log[*at])).unwrap_or_default())
+}
+
+fn joined(lines: &[&str]) -> String {
+    lines.iter().map(|line| line.trim()).collect::<Vec<_>>().join(" ")
+}
+
+/// A line of a log.
+#[derive(Clone, Copy)]
+struct Line {
+    at: usize,
+    rank: Rank,
+}
+
+/// The line that most likely names the error, or else the last one that is no frame.
+fn best_line(log: &[&str]) -> Option<Line> {
     let (mut position, mut in_traceback) = (0, false);
-    let ranked = log.iter().enumerate().map(|(at, line)| {
+    let scored = log.iter().enumerate().map(|(at, line)| {
+        let is_frame = is_frame(log, at);
         let rank = match rank(line) {
             // Indented errors occur in test reports and in Python's exception groups.
-            Rank::Label | Rank::Exception if is_frame(at) => Rank::Phrase,
-            _ if is_frame(at) => Rank::Ordinary,
-            _ if std::mem::replace(&mut in_traceback, line.ends_with("(most recent call last):")) => Rank::Exception,
+            Rank::Label | Rank::Exception if is_frame => Rank::Phrase,
+            _ if is_frame => Rank::Ordinary,
+            _ if std::mem::replace(&mut in_traceback, begins_traceback(line)) => Rank::Exception,
             rank @ (Rank::Ordinary | Rank::Phrase | Rank::Label | Rank::Exception) => rank,
         };
-        position += usize::from(!is_frame(at));
-        (rank > Rank::Ordinary, rank > Rank::Ordinary || !is_frame(at), position + rank as usize * LINES_PER_RANK, at)
+        position += usize::from(!is_frame);
+        let is_error = rank > Rank::Ordinary;
+        ((is_error, is_error || !is_frame, position + rank as usize * LINES_PER_RANK), Line { at, rank })
     });
-    let (.., at) = ranked.max()?;
-    let next = log.get(at + 1).filter(|_| log[at].ends_with(':'));
-    Some(next.map_or_else(|| log[at].trim().to_owned(), |next| format!("{} {}", log[at].trim(), next.trim())))
+    scored.max_by_key(|(score, _)| *score).map(|(_, line)| line)
+}
+
+fn begins_traceback(line: &str) -> bool {
+    line.ends_with("(most recent call last):")
+}
+
+fn is_indented(log: &[&str], at: usize) -> bool {
+    log.get(at).is_some_and(|line| line.starts_with(char::is_whitespace))
+}
+
+/// Go prints each frame as an unindented call with an indented position. A trace of `set -x` is no message either.
+fn is_frame(log: &[&str], at: usize) -> bool {
+    is_indented(log, at) || log[at].starts_with("+ ") || (is_indented(log, at + 1) && is_call(log[at]))
 }
 
 fn is_call(line: &str) -> bool {
@@ -153,8 +216,18 @@ fn rank(line: &str) -> Rank {
         }
     });
     let lowercase = line.to_lowercase();
-    let has_phrase = !lowercase.contains("warn") && ERROR_PHRASES.iter().any(|phrase| has_phrase(&lowercase, phrase));
-    ranks.chain(has_phrase.then_some(Rank::Phrase)).max().unwrap_or(Rank::Ordinary)
+    let has_any = |phrases: &[&str]| phrases.iter().any(|phrase| has_phrase(&lowercase, phrase));
+    let is_error = has_any(&ERROR_PHRASES) || (is_diagnostic(line) && has_any(&DIAGNOSTIC_PHRASES));
+    let rank = ranks.chain((is_error && !lowercase.contains("warn")).then_some(Rank::Phrase)).max();
+    rank.filter(|rank| *rank == Rank::Exception || !has_any(&RECOVERY_PHRASES)).unwrap_or(Rank::Ordinary)
+}
+
+/// Whether a line begins with the name of a program, as in `gzip: stdin: not in gzip format`.
+fn is_diagnostic(line: &str) -> bool {
+    let is_program =
+        |name: &str| name.bytes().all(|it| matches!(it, b'a'..=b'z' | b'0'..=b'9' | b'_' | b'-' | b'.' | b'/'));
+    let name = line.split_once(": ").map(|(name, _)| name);
+    name.is_some_and(|name| is_program(name) && !["note", "info", "hint", "debug", "help"].contains(&name))
 }
 
 /// Whether a line has a phrase as whole words, and not as a counter such as `0 failed` or `failed=0`.

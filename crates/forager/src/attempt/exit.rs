@@ -1,6 +1,6 @@
 //! Turns a program's exit status and output into the outcome of its attempt.
 
-use antfarm_model::{OutputFormat, Resource};
+use antfarm_model::{MAX_CAUSE_CHARS, OutputFormat, Resource, error_line};
 use antfarm_protocol::session::{Ending, Failure};
 use antfarm_protocol::{FailureKind, JsonText, LARGEST_LOG_BYTES};
 use serde_json::Value;
@@ -16,6 +16,9 @@ const EXIT_FENCED: i32 = 76;
 
 /// The status with which a shell reports that its child was killed by SIGKILL.
 const EXIT_CHILD_KILLED: i32 = 128 + SIGKILL;
+
+/// The status with which a shell reports that its child got SIGPIPE.
+const EXIT_BROKEN_PIPE: i32 = 141;
 
 /// The statuses with which a shell reports that its child crashed or was killed: 128 plus SIGILL, SIGABRT, SIGBUS, SIGFPE,
 /// SIGKILL, SIGSEGV or SIGTERM. Programs use others in this range for ordinary errors, as git does with 129.
@@ -79,6 +82,9 @@ fn outcome(ended: &Ended, rules: &ExitRules, result_bytes: usize) -> Ending {
         Exit::Code(EXIT_FENCED) => (FailureKind::Fenced, "exit code 76 (refused by the target's fence)".to_owned()),
         Exit::Code(EXIT_CHILD_KILLED) if is_external => {
             (status_kind, format!("exit code 137 (a child process got SIGKILL, {EXTERNAL_KILL})"))
+        }
+        Exit::Code(EXIT_BROKEN_PIPE) if rules.is_shell => {
+            (status_kind, "exit code 141 (SIGPIPE, because a command such as `head` stopped reading a pipe)".to_owned())
         }
         Exit::Code(code) => (status_kind, format!("exit code {code}")),
         Exit::Signal(SIGKILL) => (FailureKind::Signal, describe_kill(ended.measurement)),
@@ -160,11 +166,19 @@ fn result(ended: &Ended, rules: &ExitRules, limit: usize) -> Result<JsonText, (F
     })
 }
 
+/// Adds the end of the log, with `…` where it was cut. A line that names the error is kept even if it comes before.
 fn with_tail(summary: String, printed: &[u8]) -> String {
     let collapsed = (printed.len() > MESSAGE_BYTES).then(|| stack_trace::collapse(last(printed, LARGEST_LOG_BYTES)));
-    let tail = String::from_utf8_lossy(last(collapsed.as_deref().unwrap_or(printed), MESSAGE_BYTES));
+    let whole = collapsed.as_deref().unwrap_or(printed);
+    let tail = String::from_utf8_lossy(last(whole, MESSAGE_BYTES));
     let tail = tail.trim_end();
-    if tail.is_empty() { summary } else { format!("{summary}: {tail}") }
+    if whole.len() <= MESSAGE_BYTES {
+        return if tail.is_empty() { summary } else { format!("{summary}: {tail}") };
+    }
+    let whole = String::from_utf8_lossy(whole);
+    let error = error_line(&whole).filter(|line| !tail.contains(line));
+    let error = error.map(|line| format!("{line:.MAX_CAUSE_CHARS$}\n")).unwrap_or_default();
+    format!("{summary}: {error}…{tail}")
 }
 
 /// Appends the end of standard output to the log, after standard error. A queen of version 0.1.0 shows only the log's
@@ -184,4 +198,34 @@ fn append_output(log: &mut Log, output: &[u8]) {
 
 fn last(bytes: &[u8], count: usize) -> &[u8] {
     &bytes[bytes.len().saturating_sub(count)..]
+}
+
+#[cfg(test)]
+mod tests {
+    use antfarm_model::failure_cause;
+
+    use super::*;
+
+    fn message(code: i32, log: &str) -> String {
+        let mut ended = Ended::without_output(Exit::Code(code), None);
+        ended.log.push(log.as_bytes());
+        let rules = ExitRules { output: OutputFormat::Log, no_retry_exit_codes: Vec::new(), is_shell: true };
+        let Ending::Failed(failure) = outcome(&ended, &rules, 100) else { panic!("it has failed") };
+        failure.message.to_string()
+    }
+
+    #[test]
+    fn a_message_keeps_an_error_that_buffered_output_has_pushed_out_of_the_tail() {
+        let progress = "loaded a row\n".repeat(600);
+        let cut = message(1, &format!("error: row 7 is odd\n{progress}"));
+        assert!(cut.starts_with("exit code 1: error: row 7 is odd\n…"), "{cut}");
+        assert_eq!(failure_cause(&cut), "exit code 1: error: row 7 is odd … loaded a row");
+        let cut = message(1, &format!("{progress}error: row 7 is odd"));
+        assert!(cut.starts_with("exit code 1: …") && cut.matches("odd").count() == 1, "{cut}");
+    }
+
+    #[test]
+    fn a_broken_pipe_is_named() {
+        assert!(failure_cause(&message(141, "")).contains("SIGPIPE"));
+    }
 }

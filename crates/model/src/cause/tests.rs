@@ -77,6 +77,38 @@ fn the_cause_of_a_plain_log_is_its_last_error_or_else_its_last_line() {
 }
 
 #[test]
+fn a_programs_own_diagnostic_wins_over_a_trap_that_prints() {
+    for error in ["gzip: stdin: not in gzip format", "mkdir: out: File exists", "./load.sh: invalid option -- 'x'"] {
+        check_log(&format!("rows: 100\n{error}\ncleaning up\nnote: no files were left"), error);
+    }
+}
+
+#[test]
+fn an_error_from_which_the_program_recovered_is_not_the_cause() {
+    let cause = |log: &str| failure_cause(&format!("exit code 1: {log}"));
+    assert_eq!(cause("ERROR: connection reset, retrying\nconnected\nrow 7 is odd"), "exit code 1: row 7 is odd");
+    // Nothing tells these two apart, so both lines are shown.
+    let progress = "copied\n".repeat(20);
+    assert_eq!(cause(&format!("ERROR: reset\n{progress}row 7 is odd")), "exit code 1: ERROR: reset … row 7 is odd");
+    assert_eq!(cause(&format!("ERROR: row 7 is odd\n{progress}")), "exit code 1: ERROR: row 7 is odd … copied");
+}
+
+#[test]
+fn an_exception_keeps_the_later_lines_of_its_message() {
+    let trace = "Traceback (most recent call last):\n  File \"a.py\", line 1";
+    check_log(
+        &format!("{trace}\nValidationError: 2 errors\nname\n  is required\nage\n  is negative"),
+        "ValidationError: 2 errors name is required age is negative",
+    );
+    check_log(
+        &format!("{trace}\ndb.UniqueViolation: duplicate key\nDETAIL: Key (id)=(1)"),
+        "db.UniqueViolation: duplicate key DETAIL: Key (id)=(1)",
+    );
+    let worker = format!("ValueError: two problems: {trace}\nValueError: two problems\nfirst\nsecond");
+    assert_eq!(failure_cause(&worker), "ValueError: two problems first second");
+}
+
+#[test]
 fn a_summary_is_kept_whole_and_gets_a_log_line_only_if_it_names_no_cause() {
     let memory = "out of memory: killed at its limit of 1GiB (resources.memory), with a peak of 1025MiB";
     let output =

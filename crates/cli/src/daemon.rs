@@ -114,10 +114,10 @@ impl ConfigText {
 
     /// The text with the overrides applied.
     pub(crate) fn overridden(&self) -> anyhow::Result<String> {
-        if self.overrides.is_empty() {
+        // The parser of the configuration reports a syntax error, and knows which lines it must not quote.
+        let Some(mut table) = self.text.parse::<Table>().ok().filter(|_| !self.overrides.is_empty()) else {
             return Ok(self.text.clone());
-        }
-        let mut table: Table = self.text.parse().map_err(|why: toml::de::Error| self.invalid_error(&why))?;
+        };
         for (key, value) in &self.overrides {
             set(&mut table, key, value).map_err(|why| Stop::usage(format!("--set {key}={value}: {why}")))?;
         }

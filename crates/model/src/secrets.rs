@@ -1,10 +1,12 @@
 //! The names of the secrets that foragers have and nodes use. Their values never leave a forager.
 
+use std::collections::BTreeSet;
 use std::fmt;
 use std::sync::Arc;
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
+use crate::document::did_you_mean;
 use crate::{InvalidVariable, check_variable_name};
 
 /// Valid names of secrets, sorted and without duplicates. Clones share the list, and an empty one allocates nothing.
@@ -75,18 +77,19 @@ impl SecretNames {
 
     /// Why a node with these secrets can run on none of the foragers that have `offered`; `None` if one has them all.
     pub fn missing_from<'a>(&self, offered: impl Iterator<Item = &'a Self>) -> Option<MissingSecrets> {
-        let mut nowhere = self.as_slice().to_vec();
+        let mut known = BTreeSet::new();
         for names in offered {
             if self.is_subset(names) {
                 return None;
             }
-            nowhere.retain(|name| !names.contains(name));
+            known.extend(names.as_slice().iter().map(String::as_str));
         }
-        if nowhere.is_empty() {
-            (!self.is_empty()).then(|| MissingSecrets::NotTogether(self.clone()))
-        } else {
-            Some(MissingSecrets::Nowhere(Self::of_sorted(nowhere)))
-        }
+        let nowhere: Vec<String> = self.as_slice().iter().filter(|name| !known.contains(&***name)).cloned().collect();
+        let Some(first) = nowhere.first() else {
+            return (!self.is_empty()).then(|| MissingSecrets::NotTogether(self.clone()));
+        };
+        let suggestion = did_you_mean(first, known.into_iter().filter(|name| !self.contains(name)).take(4 * Self::MAX));
+        Some(MissingSecrets::Nowhere { names: Self::of_sorted(nowhere), suggestion })
     }
 
     /// An upper bound on the stored size in bytes, which also approximates the size in memory.
@@ -117,7 +120,12 @@ impl<'de> Deserialize<'de> for SecretNames {
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub enum MissingSecrets {
     /// No forager has any of these.
-    Nowhere(SecretNames),
+    Nowhere {
+        /// The secrets.
+        names: SecretNames,
+        /// A similar name that a forager has, as `; did you mean "NAME"?`, or else empty.
+        suggestion: String,
+    },
     /// Each of these is on some forager, but no forager has them all.
     NotTogether(SecretNames),
 }
@@ -125,11 +133,14 @@ pub enum MissingSecrets {
 impl MissingSecrets {
     /// How an operator provides the secrets.
     pub fn remedy(&self) -> String {
-        let (Self::Nowhere(names) | Self::NotTogether(names)) = self;
+        let (names, suggestion) = match self {
+            Self::Nowhere { names, suggestion } => (names, suggestion.as_str()),
+            Self::NotTogether(names) => (names, ""),
+        };
         let (them, name) = if let [name] = names.as_slice() { ("it", name.as_str()) } else { ("them", "NAME") };
         format!(
             "add {them} to `[secrets]` in the forager's configuration and reload that forager, or use \
-             `antfarm dev --secret {name}=FILE`"
+             `antfarm dev --secret {name}=FILE`{suggestion}"
         )
     }
 }
@@ -137,8 +148,8 @@ impl MissingSecrets {
 impl fmt::Display for MissingSecrets {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Nowhere(names) if names.as_slice().len() == 1 => write!(f, "the secret {names}"),
-            Self::Nowhere(names) => write!(f, "the secrets {names}"),
+            Self::Nowhere { names, .. } if names.as_slice().len() == 1 => write!(f, "the secret {names}"),
+            Self::Nowhere { names, .. } => write!(f, "the secrets {names}"),
             Self::NotTogether(names) => write!(f, "all of the secrets {names}"),
         }
     }

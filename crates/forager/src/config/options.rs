@@ -185,7 +185,8 @@ impl ForagerConfig {
     /// Like [`ForagerConfig::parse`], but also reads the options.
     pub fn parse_with_options(text: &str) -> Result<(Self, ForagerOptions), ConfigError> {
         let invalid = |error: toml::de::Error| ConfigError::Toml(error.to_string());
-        let mut table: Table = text.parse().map_err(invalid)?;
+        let mut table: Table =
+            text.parse().map_err(|error| ConfigError::Toml(super::secret::syntax_error(text, &error)))?;
         let misplaced = misplaced_keys(&table);
         if !misplaced.is_empty() {
             return Err(ConfigError::Toml(misplaced.join("\n")));
@@ -372,6 +373,8 @@ mod tests {
         for (text, cause) in [
             ("[secrets]\nDB = 'hunter2'", "needs `allow_shell"),
             ("allow_shell = true\n[secrets]\nDB = 271828", "secrets.DB: must name"),
+            ("[secrets]\nDB = hunter2", "line 5: "),
+            ("[tools.t]\nsecret_env = { DB = hunter2 }", "NAME = "),
             ("[secrets]\nshell_cwd = 'hunter2'", "move it above"),
             ("[secrets]\ndb-password = 'hunter2'", "A-Z"),
         ] {

@@ -33,8 +33,12 @@ impl Secrets {
         SecretNames::new(self.0.keys()).expect("they were checked")
     }
 
-    /// A message for each secret that cannot be read now.
-    pub fn errors(&self) -> impl Iterator<Item = String> {
+    /// Each secret that cannot be read now, with the reason.
+    pub fn unreadable(&self) -> impl Iterator<Item = (&str, String)> {
+        self.0.iter().filter_map(|(name, file)| Some((name.as_str(), read(file).err()?.to_string())))
+    }
+
+    pub(super) fn errors(&self) -> impl Iterator<Item = String> {
         self.0.keys().filter_map(|name| Some(self.read(name).err()?.to_string()))
     }
 
@@ -78,6 +82,18 @@ enum Cause {
 /// The contents of `file` without a byte order mark and trailing line endings.
 pub(crate) fn read_secret(name: &str, file: &Path) -> Result<String, SecretError> {
     read(file).map_err(|cause| SecretError { place: format!("secret_env.{name}: {}", file.display()), cause })
+}
+
+/// Describes a syntax error in a forager's configuration. It quotes the line, unless that may hold a secret's value.
+pub(super) fn syntax_error(text: &str, error: &toml::de::Error) -> String {
+    let before = error.span().and_then(|span| text.get(..span.start)).unwrap_or_default();
+    let mut lines = before.rsplit('\n').map(str::trim_start);
+    let (line, header) = (lines.clone().next(), lines.find(|line| line.starts_with('[')));
+    if !line.into_iter().chain(header).any(|it| it.contains("secret")) {
+        return error.to_string();
+    }
+    let (number, why) = (before.matches('\n').count() + 1, error.message());
+    format!("line {number}: {why}; a secret is written as NAME = \"/path/of/its/file\"")
 }
 
 fn read(path: &Path) -> Result<String, Cause> {

@@ -25,6 +25,9 @@ const SYNONYMS: [(&[&str], &str); 15] = [
     (&["cpu", "cpus", "memory", "gpu", "gpus", "threads"], "resources"),
 ];
 
+/// The fields of a node that a graph's `defaults` can set.
+pub(super) const DEFAULT_FIELDS: [&str; 6] = ["timeout", "retries", "shell", "backoff", "resources", "secrets"];
+
 /// The fields of a map. Unknown keys have already been reported as errors.
 pub(super) struct Fields<'t, 'p> {
     place: Place<'t, 'p>,
@@ -41,6 +44,9 @@ impl<'t, 'p> Fields<'t, 'p> {
             errors.add(&Path::Key(place.path, &key.text), key.position, || {
                 if let Some((field, _)) = key.text.split_once(':').filter(|(field, _)| known.contains(field)) {
                     return format!("a space is missing after \"{field}:\"");
+                }
+                if known.contains(&"defaults") && DEFAULT_FIELDS.contains(&&*key.text) {
+                    return format!("unknown field {}; put it in a node, or under defaults", quote(&key.text));
                 }
                 let is_meant = |(names, field): &&(&[&str], &str)| names.contains(&&*key.text) && known.contains(field);
                 if let Some((_, field)) = SYNONYMS.iter().find(is_meant) {

@@ -100,7 +100,8 @@ fn background(script: &Script<'_>) -> Option<String> {
     (script.lists.last()?.last()?.separator == "&").then(|| message.to_owned())
 }
 
-/// Finds a variable that nothing in the node sets, and whose name resembles an argument, a parameter or the item.
+/// Finds a variable that nothing in the node sets, and whose name resembles an argument, a parameter, a secret or
+/// the item.
 fn unset_variable(text: &str, script: &Script<'_>, node: &Tree<'_>, scope: &NodeScope<'_, '_>) -> Option<String> {
     if script.variables.is_empty() || script.commands().any(|it| matches!(it.program(), "." | "source" | "eval")) {
         return None;
@@ -125,6 +126,12 @@ fn unset_variable(text: &str, script: &Script<'_>, node: &Tree<'_>, scope: &Node
             format!("did you mean ${meant}?")
         } else if let Some(param) = params.get(name).or_else(|| params.get(&*lower)) {
             format!("add {name:.64}: {{$param: {param:.64}}} to args")
+        } else if let Some(secret) = scope.graph.secret_like(name) {
+            if secret == name {
+                "add it to the node's secrets".to_owned()
+            } else {
+                format!("did you mean ${secret:.64}?")
+            }
         } else if scope.has_item && lower == "item" {
             format!("add {name}: {{$item: \"\"}} to args")
         } else {

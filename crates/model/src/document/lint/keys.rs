@@ -28,6 +28,9 @@ pub(super) fn warning(tree: &Tree<'_>, scope: &NodeScope<'_, '_>) -> Option<Stri
         }
         "$item" => (!scope.has_item).then(|| as_data("add for_each to the node")),
         "$failures" => (!scope.has_when).then(|| as_data("add when: failure to the node")),
+        "$secret" | "$secrets" => {
+            Some(as_data("list the name under the node's secrets, and read the environment variable of that name"))
+        }
         other => {
             let meant = scope.graph.speller.meant(other, SPECIAL_KEYS)?;
             (meant != "$ref" || scope.graph.has_node(node)).then(|| as_data(&format!("did you mean \"{meant}\"?")))

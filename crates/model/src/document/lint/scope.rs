@@ -26,6 +26,8 @@ pub(super) struct Scope<'t> {
     nodes: &'t Tree<'t>,
     /// For each node's name, why its result is always null, if it is. Most graphs never need it.
     is_null: OnceCell<BTreeMap<&'t str, Option<&'static str>>>,
+    /// The secrets that the defaults or any node list.
+    all_secrets: OnceCell<BTreeSet<&'t str>>,
 }
 
 /// What a sub-graph's scope takes from the nodes above it.
@@ -68,6 +70,7 @@ impl<'t> Scope<'t> {
             speller,
             nodes,
             is_null: OnceCell::new(),
+            all_secrets: OnceCell::new(),
         }
     }
 
@@ -85,8 +88,17 @@ impl<'t> Scope<'t> {
 
     /// Whether `name` is among the secrets of a node with `run`.
     pub(super) fn is_secret(&self, node: &Tree<'_>, name: &str) -> bool {
-        let names = node.field("secrets").or(self.default_secrets).map(|names| &names.value);
-        matches!(names, Some(Value::List(names)) if names.iter().take(SecretNames::MAX).any(|it| it.as_str() == Some(name)))
+        names_in(node.field("secrets").or(self.default_secrets)).any(|it| it == name)
+    }
+
+    /// The secret in this graph that `word` names or misspells.
+    pub(super) fn secret_like(&self, word: &str) -> Option<&'t str> {
+        let all = self.all_secrets.get_or_init(|| {
+            let mut all: BTreeSet<_> = names_in(self.default_secrets).collect();
+            for_each_child(self.nodes, &Path::Root, |node, _| all.extend(names_in(node.field("secrets"))));
+            all
+        });
+        all.get(word).copied().or_else(|| self.speller.meant(word, all.iter().copied()))
     }
 
     /// The parameter that `word` names or misspells.
@@ -120,6 +132,11 @@ impl<'t> Scope<'t> {
             nodes.into_iter().collect()
         })
     }
+}
+
+fn names_in<'t>(list: Option<&'t Tree<'t>>) -> impl Iterator<Item = &'t str> {
+    let items = if let Some(Tree { value: Value::List(items), .. }) = list { items.as_slice() } else { &[] };
+    items.iter().take(SecretNames::MAX).filter_map(Tree::as_str)
 }
 
 impl Speller {

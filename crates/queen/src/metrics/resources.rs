@@ -1,9 +1,9 @@
-//! Metrics about requested, allocated and used resources.
+//! Metrics about requested, allocated and used resources, and about the secrets that foragers offer.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use antfarm_model::{Resource, Resources};
+use antfarm_model::{Resource, Resources, SecretNames};
 use antfarm_scheduler::{ForagerState, State, UsageTotals};
 
 use super::page::Page;
@@ -36,6 +36,19 @@ pub(super) fn add(page: &mut Page, state: &State) {
     let reserved = state.reservations().iter().filter(|it| it.forager.is_some()).count();
     page.gauge("antfarm_reserved_foragers", "Foragers that keep resources free for a large request.", reserved);
     add_usage(page, state);
+    add_secrets(page, state);
+}
+
+/// A secret that only a lost or draining forager has is reported as 0, so that an alert can name it.
+fn add_secrets(page: &mut Page, state: &State) {
+    let mut ready = BTreeMap::<&str, u64>::new();
+    for forager in state.foragers() {
+        for name in state.forager_secrets(forager.no).as_slice() {
+            *ready.entry(name).or_default() += u64::from(forager.state() == ForagerState::Ready);
+        }
+    }
+    let help = "Ready foragers that have a secret.";
+    page.gauges("antfarm_secret_foragers", help, "secret", ready.into_iter().take(SecretNames::MAX));
 }
 
 #[expect(clippy::cast_precision_loss, reason = "Prometheus stores floats")]

@@ -436,8 +436,9 @@ impl World {
             let labels = limits::labels(self.foragers[which].name);
             commands.push(Command::Lease(LeaseCommand::SetLabels { forager: no, incarnation, labels }));
         }
-        // The first forager runs an older version.
-        let level = if self.foragers[which].name == 0 { FeatureLevel::V2 } else { FeatureLevel::V3 };
+        // The first forager runs an older version, unless it has secrets.
+        let newer = if self.has_secrets { FeatureLevel::V4 } else { FeatureLevel::V3 };
+        let level = if self.foragers[which].name == 0 && !self.has_secrets { FeatureLevel::V2 } else { newer };
         let state = &self.replicas[replica];
         if !lost && state.follows(Rule::ExplicitProtocolLevels) && state.forager_level(no) != level {
             commands.push(Command::Lease(LeaseCommand::SetLevel { forager: no, incarnation, level }));

@@ -90,7 +90,8 @@ impl Journal {
         self.report_bytes += report.size();
         self.reports.push(report);
         self.batch_reports += 1;
-        let is_full = self.batch_reports >= MAX_REPORTS || self.report_bytes > BUFFER_BYTES;
+        // A release counts the details of a report as a second one.
+        let is_full = self.batch_reports >= MAX_REPORTS / 2 || self.report_bytes > BUFFER_BYTES;
         if is_full { self.write() } else { Ok(()) }
     }
 

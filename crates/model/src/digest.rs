@@ -14,13 +14,14 @@ impl GraphDefinition {
     /// has a fixed length, so no two graphs have the same encoding.
     pub fn digest(&self) -> [u8; 32] {
         let inner = self.digest_with_options();
-        if self.nodes.iter().all(|node| node.secrets().is_empty()) {
+        let launches = self.nodes.iter().map(|node| Some(&node.options.as_ref()?.launch).filter(|it| !it.is_empty()));
+        if launches.clone().all(|launch| launch.is_none()) {
             return inner;
         }
         let mut encoder = Encoder(Sha256::new_with_prefix(b"antfarm graph 6\n"));
         encoder.0.update(inner);
-        for node in &self.nodes {
-            encoder.texts(node.secrets().as_slice().iter().map(String::as_str));
+        for launch in launches {
+            encoder.text(&serde_json::to_string(&launch).expect("the options serialize"));
         }
         encoder.0.finalize().into()
     }
@@ -209,7 +210,7 @@ impl Encoder {
 
     /// Leaves out what follows from a condition's text or a sub-graph's document.
     fn options(&mut self, options: &NodeOptions) {
-        let NodeOptions { description, backoff, optional, none_failed, condition, action, resources, run, secrets: _ } =
+        let NodeOptions { description, backoff, optional, none_failed, condition, action, resources, run, launch: _ } =
             options;
         self.optional(description.as_deref(), Self::text);
         self.optional(*backoff, |encoder, backoff| {

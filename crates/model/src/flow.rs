@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use crate::{
-    Backoff, CostClass, Dependency, EffectClass, ForEach, GraphDefinition, Name, NodeDefinition, NodeNo, Resources,
-    SecretNames,
+    Backoff, CostClass, Dependency, EffectClass, ForEach, GraphDefinition, LaunchOptions, Name, NodeDefinition, NodeNo,
+    Resources, SecretNames,
 };
 
 /// What `graph cancel` does unless the request chooses.
@@ -36,8 +36,8 @@ pub struct NodeOptions {
     pub resources: Option<Arc<Resources>>,
     /// The settings of a node with `run`.
     pub run: RunOptions,
-    /// The secrets that a node with `run` gets as environment variables. They need feature level 4.
-    pub secrets: SecretNames,
+    /// What a node with `run` asks of its forager.
+    pub launch: LaunchOptions,
 }
 
 /// What a node with `run` states about its own code. For a declared tool, only the operator does.
@@ -94,9 +94,9 @@ pub struct SubGraph {
     pub imports: Vec<(Name, NodeNo)>,
     /// Whether any of its nodes has `inputs` or `outputs`, at any depth. An empty list counts.
     pub uses_store: bool,
-    /// Whether its document has the field `secrets`, at any depth. An empty list counts, because an older leader could
+    /// Whether its document has a field of [`LaunchOptions`], at any depth. An empty list counts, because an older leader could
     /// not compile it.
-    pub uses_secrets: bool,
+    pub has_launch_options: bool,
 }
 
 impl SubGraph {
@@ -169,7 +169,7 @@ impl NodeOptions {
             None => {}
         }
         size_of::<Self>()
-            + self.secrets.bytes()
+            + self.launch.bytes()
             + self.resources.as_deref().map_or(0, Resources::bytes)
             + texts.iter().map(|text| OVERHEAD + text.len()).sum::<usize>()
     }
@@ -183,9 +183,10 @@ impl GraphDefinition {
             || self.nodes.iter().any(|node| node.options.is_some())
     }
 
-    /// Whether a node or a sub-graph uses secrets, so that the graph needs feature level 4.
-    pub fn uses_secrets(&self) -> bool {
-        self.nodes.iter().any(|node| !node.secrets().is_empty() || node.sub_graph().is_some_and(|it| it.uses_secrets))
+    /// Whether a node or a sub-graph has [`LaunchOptions`], so that the graph needs feature level 4.
+    pub fn has_launch_options(&self) -> bool {
+        let mut options = self.nodes.iter().filter_map(|node| node.options.as_deref());
+        options.any(|it| !it.launch.is_empty() || it.sub_graph().is_some_and(|graph| graph.has_launch_options))
     }
 }
 
@@ -193,7 +194,7 @@ impl NodeDefinition {
     /// The node's `secrets`, or those of `defaults`.
     pub fn secrets(&self) -> &SecretNames {
         static NONE: SecretNames = SecretNames::NONE;
-        self.options.as_ref().map_or(&NONE, |options| &options.secrets)
+        self.options.as_ref().map_or(&NONE, |options| &options.launch.secrets)
     }
 
     /// The node's `graph`.

@@ -24,6 +24,7 @@ mod ids;
 mod instance_name;
 mod item_digest;
 mod labels;
+mod launch;
 mod limits;
 mod manifest;
 pub mod pointer;
@@ -48,7 +49,7 @@ mod warnings;
 pub use antfarm_condition as condition;
 #[doc(hidden)]
 pub use archive::{BatchId, Series};
-pub use cause::{MAX_CAUSE_CHARS, failure_cause};
+pub use cause::{MAX_CAUSE_CHARS, error_line, failure_cause};
 pub use compat::{Graph, Node, Workflow};
 pub use control::{Constraints, Control, ForEach, Placeholder, Variable, When};
 pub use drill_id::{DrillId, InvalidDrillId};
@@ -66,6 +67,8 @@ pub use ids::{Epoch, Fence, ForagerNo, GraphNo, Incarnation, InvalidName, LogInd
 pub use instance_name::{InstanceName, InvalidInstanceName};
 pub use item_digest::item_digest;
 pub use labels::{Labels, MAX_LABEL_BYTES, MAX_LABELS, label_bytes, labels_fit};
+#[doc(hidden)]
+pub use launch::LaunchOptions;
 pub use limits::Limits;
 pub use manifest::{Backoff, CostClass, EffectClass, Manifest};
 pub use policies::{Order, Placement};

@@ -150,7 +150,7 @@ fn options_fit(node: &NodeDefinition, imports: &Range<usize>) -> bool {
         && (!options.none_failed || node.when == When::Always)
         && (options.action.is_none() || node.files.is_none())
         && (options.run == crate::RunOptions::default() || node.tool.as_str() == crate::SHELL_TOOL)
-        && (options.secrets.is_empty() || (options.action.is_none() && node.tool.as_str() == crate::SHELL_TOOL))
+        && (options.launch.is_empty() || (options.action.is_none() && node.tool.as_str() == crate::SHELL_TOOL))
         && options.resources.as_deref().is_none_or(crate::Resources::is_valid)
 }
 

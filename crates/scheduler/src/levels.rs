@@ -70,6 +70,8 @@ pub enum Rule {
     MemoryBudget,
     /// The state holds the names of the secrets that foragers have and nodes use.
     Secrets,
+    /// The state holds what foragers observe about programs beyond their usage.
+    AttemptDetails,
 }
 
 impl Rule {
@@ -102,7 +104,7 @@ impl Rule {
             | Self::DrillHistory
             | Self::Resources
             | Self::Files => FeatureLevel::V3,
-            Self::WorkQuarantines | Self::MemoryBudget | Self::Secrets => FeatureLevel::V4,
+            Self::WorkQuarantines | Self::MemoryBudget | Self::Secrets | Self::AttemptDetails => FeatureLevel::V4,
         }
     }
 
@@ -130,6 +132,8 @@ pub enum Capability {
     Files,
     /// Reports its capacity, and keeps attempts within their requests.
     Resources,
+    /// Obeys a node's [`LaunchOptions`](antfarm_model::LaunchOptions), or refuses the attempt.
+    LaunchOptions,
 }
 
 impl Capability {
@@ -139,6 +143,7 @@ impl Capability {
             >= match self {
                 Self::LargeArguments | Self::LogOffsets | Self::DisconnectGrace => ProtocolLevel::V2,
                 Self::ItemKeys | Self::RestoreReports | Self::Files | Self::Resources => ProtocolLevel::V3,
+                Self::LaunchOptions => ProtocolLevel::V4,
             }
     }
 }

@@ -76,8 +76,8 @@ pub use machine::{Pending, Subjects};
 #[doc(hidden)]
 pub use state::{
     ApprovalAnswer, ArchiveRoot, BackupRecord, Backups, Child, ConditionState, DrillHistory, DrillResult, DrillRun,
-    ForagerCapacity, PlacedInput, Predecessor, Request, RequestAnswer, RequestCounts, RequestError, RequestId,
-    Reservation, RestorePause, Stage, StoredBundle, TokenChange, Tool, UsageTotals,
+    ForagerCapacity, Observed, PlacedInput, Predecessor, Request, RequestAnswer, RequestCounts, RequestError,
+    RequestId, Reservation, RestorePause, Stage, StoredBundle, TokenChange, Tool, UsageTotals,
 };
 #[doc(hidden)]
 pub use storage::Loader;

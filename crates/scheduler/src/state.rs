@@ -79,7 +79,7 @@ pub use quarantine::{Penalties, ToolQuarantine};
 pub use reply::Reply;
 pub(crate) use request::{Remembered, Requests, RequestsRecord, hash_pair};
 pub use request::{Request, RequestAnswer, RequestCounts, RequestError, RequestId};
-pub use resources::{ForagerCapacity, Reservation, UsageTotals};
+pub use resources::{ForagerCapacity, Observed, Reservation, UsageTotals};
 pub(crate) use restore::{Activated, Restore, RestoredGraph, RestoredRecord};
 pub use restore::{Predecessor, RestorePause, RestorePlan};
 pub(crate) use result_index::ResultIndex;

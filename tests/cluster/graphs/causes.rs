@@ -35,6 +35,18 @@ fn an_alert_and_every_command_show_the_error_that_follows_forty_ordinary_lines()
 }
 
 #[test]
+fn an_attempt_shows_its_programs_exit_code_or_signal() {
+    let dev = dev();
+    let nodes = json!({"code": {"run": "exit 3"}, "signal": {"run": "kill -9 $$"}, "fine": {"run": "true"}});
+    let graph = json!({"id": "g", "on_failure": "continue", "defaults": {"retries": 0}, "nodes": nodes});
+    let _ = dev.command(&["submit", "--wait", "-"]).stdin(&graph.to_string()).run().exits(1);
+    let details = ["g/code", "g/signal", "g/fine"].map(|node| {
+        dev.command(&["node", "show", node, "--json"]).run().exits(0).json()["attempt_list"][0]["details"].clone()
+    });
+    assert_eq!(json!(details), json!([{"exit_code": 3}, {"signal": 9}, null]));
+}
+
+#[test]
 fn a_bash_command_is_shown_without_the_script_that_starts_bash() {
     const COMMAND: &str = "echo 'a b' \"c\" | grep -c 'a'";
     let dev = dev();

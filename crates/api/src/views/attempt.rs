@@ -39,6 +39,22 @@ pub struct Attempt {
     /// The instance's outputs, if this attempt's result committed them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub outputs: Option<OutputsView>,
+    /// What the forager observed about the program. It needs feature level 4, and a forager and keeper from 0.3.0.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub details: Option<AttemptDetails>,
+}
+
+/// What a forager observed about a program, apart from its usage.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[non_exhaustive]
+pub struct AttemptDetails {
+    /// The status with which the program exited; omitted if it is 0.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub exit_code: Option<i32>,
+    /// The signal that ended the program.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub signal: Option<i32>,
 }
 
 impl Attempt {

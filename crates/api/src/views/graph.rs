@@ -218,6 +218,9 @@ pub struct Trouble {
     /// The forager of the last attempt; omitted if the instance expired or had no attempt.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub forager: Option<String>,
+    /// Whether the last attempt failed before its program started, as when a secret cannot be read.
+    #[serde(default, skip_serializing_if = "super::is_default")]
+    pub not_started: bool,
 }
 
 impl Trouble {

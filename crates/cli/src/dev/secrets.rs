@@ -1,8 +1,11 @@
 //! The option of `antfarm dev` that gives its foragers secrets.
 
 use std::collections::BTreeMap;
+use std::fmt::Display;
 
 use antfarm_forager::Secrets;
+use antfarm_model::SecretNames;
+use antfarm_model::document::did_you_mean;
 use anyhow::Context;
 
 use crate::exit::Stop;
@@ -21,10 +24,9 @@ pub(super) fn parse(options: &[String]) -> anyhow::Result<Secrets> {
         files.insert(name.to_owned(), file.context("--secret: cannot resolve the current directory")?);
     }
     let secrets = Secrets::try_from(files).map_err(|why| Stop::usage(format!("--secret: {why}")))?;
-    if let Some(error) = secrets.errors().next() {
-        let error = error.trim_start_matches("secrets.");
+    if let Some((name, why)) = secrets.unreadable().next() {
         return Err(Stop::usage(format!(
-            "--secret {error}; after the = comes the path of a file that holds the value"
+            "--secret {name}: cannot use its file: {why}; after the = comes the path of a file that holds the value"
         )));
     }
     Ok(secrets)
@@ -32,13 +34,18 @@ pub(super) fn parse(options: &[String]) -> anyhow::Result<Secrets> {
 
 /// Refuses a graph with a node that would wait forever for a secret.
 pub(super) fn check_used(secrets: &Secrets, submission: &Submission) -> anyhow::Result<()> {
+    let (given, mut refusal) = (secrets.names(), None);
+    let mut check = |node: &dyn Display, used: &SecretNames| {
+        if let Some(name) = used.as_slice().iter().find(|name| refusal.is_none() && !given.contains(name)) {
+            let (file, meant) = (&submission.file, did_you_mean(name, given.as_slice().iter().map(String::as_str)));
+            refusal = Some(format!("{file}: {node} uses the secret {name}; add --secret {name}=FILE{meant}"));
+        }
+    };
     for node in &submission.graph.nodes {
-        if let Some(name) = node.secrets().as_slice().iter().find(|name| !secrets.names().contains(name)) {
-            let (file, node) = (&submission.file, &node.id);
-            return Err(Stop::usage(format!(
-                "{file}: the node {node} uses the secret {name}; add --secret {name}=FILE"
-            )));
+        check(&format_args!("the node {}", node.id), node.secrets());
+        if let Some(graph) = node.sub_graph().filter(|graph| graph.has_launch_options) {
+            graph.for_each_node(|inner| check(&format_args!("the sub-graph of {}", node.id), &inner.secrets()));
         }
     }
-    Ok(())
+    refusal.map_or(Ok(()), |refusal| Err(Stop::usage(refusal)))
 }

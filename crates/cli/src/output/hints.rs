@@ -1,6 +1,6 @@
 //! Suggests the next commands for a graph, depending on its state.
 
-use antfarm_client::views::Graph;
+use antfarm_client::views::{Graph, Trouble};
 
 use crate::table;
 
@@ -21,7 +21,7 @@ pub(crate) fn of(reference: &str, graph: &Graph) -> String {
     }
     if let Some(trouble) = first("failed").filter(|_| nodes.needs_decision == 0) {
         let path = path(id, &trouble.id);
-        let logs = (!flow.without_attempt.contains(&trouble.id)).then(|| format!("; antfarm node logs {path}"));
+        let logs = has_log(graph, trouble).then(|| format!("; antfarm node logs {path}"));
         hints.push(format!("inspect it:   antfarm node explain {path}{}", logs.unwrap_or_default()));
     }
     match graph.state.as_str() {
@@ -41,10 +41,20 @@ pub(crate) fn of(reference: &str, graph: &Graph) -> String {
     table::lines(hints.into_iter().map(|hint| format!("  {hint}")))
 }
 
+/// Whether a failed instance can have a log that says more than its cause. A worker that does not start has one.
+pub(super) fn has_log(graph: &Graph, trouble: &Trouble) -> bool {
+    !graph.flow.without_attempt.contains(&trouble.id) && (!trouble.not_started || has_lines(trouble.reason.as_deref()))
+}
+
+/// Whether a failure's message has more than one line.
+pub(crate) fn has_lines(message: Option<&str>) -> bool {
+    message.is_some_and(|message| message.trim_end().contains('\n'))
+}
+
 fn of_archived(reference: &str, graph: &Graph) -> String {
     match graph.troubles.iter().find(|trouble| trouble.state == "failed") {
         Some(trouble) => {
-            let command = if graph.flow.without_attempt.contains(&trouble.id) { "show" } else { "logs" };
+            let command = if has_log(graph, trouble) { "logs" } else { "show" };
             format!("  inspect it:   antfarm node {command} {}\n", path(reference, &trouble.id))
         }
         None => format!("  its results:  antfarm graph results {reference}\n"),

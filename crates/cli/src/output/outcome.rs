@@ -81,8 +81,8 @@ pub(crate) fn problem_lines(graph @ Graph { flow, .. }: &Graph) -> String {
         let default_reason = if trouble.state == "expired" { "its deadline passed" } else { "no reason was recorded" };
         let cause = trouble.cause().unwrap_or_else(|| default_reason.to_owned());
         let forager = trouble.forager.as_ref().map(|name| format!(" (on forager {name})")).unwrap_or_default();
-        let has_more = trouble.reason.as_ref().is_some_and(|reason| reason.trim_end().contains('\n'));
-        let log = (has_more && hinted != Some(&trouble.id) && !flow.without_attempt.contains(&trouble.id))
+        let has_more = hints::has_lines(trouble.reason.as_deref());
+        let log = (has_more && hinted != Some(&trouble.id) && hints::has_log(graph, trouble))
             .then(|| format!("    its log: antfarm node logs {}\n", hints::path(&graph.id, &trouble.id)));
         format!("  {} {}{note}: {cause}{forager}\n{}", trouble.id, trouble.state, log.unwrap_or_default())
     };

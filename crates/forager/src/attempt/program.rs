@@ -112,6 +112,9 @@ pub(crate) struct Ended {
     pub(crate) log: Log,
     /// What the program used.
     pub(crate) measurement: Option<Measurement>,
+    /// What else the sentry observed. The keeper passes it on unchanged.
+    #[serde(with = "as_json")]
+    pub(crate) details: Option<Box<Details>>,
 }
 
 impl Ended {
@@ -125,10 +128,34 @@ impl Ended {
         Self::without_output(Exit::NotStarted(reason), stopped)
     }
 
+    /// The details for the leader, with the usage.
+    pub(crate) fn reported_details(&self) -> Option<Details> {
+        let details = Details {
+            usage: self.measurement.map(Measurement::usage),
+            ..self.details.as_deref().cloned().unwrap_or_default()
+        };
+        Some(details).filter(|details| *details != Details::default())
+    }
+
     /// Adds the measurement. A kill at the limit replaces the exit, because a parent may have seen its child die first.
     pub(crate) fn measured(self, measurement: Option<Measurement>) -> Self {
         let is_killed = measurement.is_some_and(|measurement| measurement.killed_at_bytes.is_some());
         Self { exit: if is_killed { Exit::Signal(SIGKILL) } else { self.exit }, measurement, ..self }
+    }
+}
+
+/// A sentry sends bincode, which has no optional or unknown fields.
+mod as_json {
+    use serde::de::{DeserializeOwned, Error as _};
+    use serde::ser::Error as _;
+    use serde::{Deserialize, Deserializer, Serialize, Serializer};
+
+    pub(super) fn serialize<S: Serializer>(value: &impl Serialize, serializer: S) -> Result<S::Ok, S::Error> {
+        serde_json::to_string(value).map_err(S::Error::custom)?.serialize(serializer)
+    }
+
+    pub(super) fn deserialize<'de, D: Deserializer<'de>, T: DeserializeOwned>(deserializer: D) -> Result<T, D::Error> {
+        serde_json::from_str(&String::deserialize(deserializer)?).map_err(D::Error::custom)
     }
 }
 
@@ -143,10 +170,9 @@ pub(crate) struct Measurement {
 }
 
 impl Measurement {
-    pub(crate) fn details(self) -> Details {
+    fn usage(self) -> ResourceUsage {
         let Self { cpu_ms, run_ms, peak_memory_bytes, killed_at_bytes } = self;
-        let usage = ResourceUsage { cpu_ms, run_ms, peak_memory_bytes, out_of_memory: killed_at_bytes.is_some() };
-        Details { usage: Some(usage), ..Details::default() }
+        ResourceUsage { cpu_ms, run_ms, peak_memory_bytes, out_of_memory: killed_at_bytes.is_some() }
     }
 }
 

@@ -63,11 +63,10 @@ pub(crate) fn prepare(program: &Program, job: &Job, result_bytes: usize) -> Resu
             start.environment.extend(options.env.clone());
             json.clone_into(&mut start.input);
             for (name, file) in &options.secret_env {
-                start.environment.push((name.clone(), read_secret(name, file)?));
+                add_secret(&mut start, name, read_secret(name, file)?);
             }
             let no_retry_exit_codes = options.no_retry_exit_codes.clone();
             start.rules = ExitRules { output: options.output, no_retry_exit_codes, is_shell: false };
-            start.secret_variables = options.secret_env.keys().cloned().collect();
             start.on_masked = options.on_masked;
             start.cwd = options.cwd.as_ref().map(absolute);
         }
@@ -76,9 +75,8 @@ pub(crate) fn prepare(program: &Program, job: &Job, result_bytes: usize) -> Resu
             start
                 .environment
                 .extend(install_dir.iter().map(|dir| (INSTALL_VARIABLE.to_owned(), dir.display().to_string())));
-            start.secret_variables = task.options.secrets.as_slice().to_vec();
-            for name in &start.secret_variables {
-                start.environment.push((name.clone(), secrets.read(name)?));
+            for name in task.options.launch.secrets.as_slice() {
+                add_secret(&mut start, name, secrets.read(name)?);
             }
             start.rules = ExitRules { output, no_retry_exit_codes: Vec::new(), is_shell: true };
             start.cwd = cwd.as_ref().map(absolute);
@@ -100,6 +98,12 @@ pub(crate) fn prepare(program: &Program, job: &Job, result_bytes: usize) -> Resu
         start.cwd = Some(directory.clone());
     }
     Ok(start)
+}
+
+/// Adds a variable whose value the keeper masks.
+fn add_secret(start: &mut Start, name: &str, value: String) {
+    start.environment.push((name.to_owned(), value));
+    start.secret_variables.push(name.to_owned());
 }
 
 /// Sets the command and the arguments of a node with `run`, and returns the format of its result.

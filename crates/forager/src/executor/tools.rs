@@ -29,7 +29,7 @@ pub(crate) enum Program {
 
 impl Program {
     /// Whether the program may receive a submitter's files. A `run` command is the submitter's own code already.
-    pub(crate) fn allows_files(&self) -> bool {
+    fn allows_files(&self) -> bool {
         match self {
             Self::Configured { options, .. } => options.allow_files,
             Self::Shell { .. } => true,
@@ -114,7 +114,7 @@ impl Tools {
     }
 
     pub(crate) fn has_secrets(&self, task: &Task) -> bool {
-        task.options.secrets.as_slice().iter().all(|name| {
+        task.options.launch.secrets.as_slice().iter().all(|name| {
             matches!(self.find(&task.tool), Some(Tool::Program(program))
                 if matches!(&**program, Program::Shell { secrets, .. } if secrets.has(name)))
         })

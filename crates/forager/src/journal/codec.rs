@@ -1,7 +1,8 @@
 //! The stored form of the journal's records, which a release must still read after a rollback.
 //!
-//! Variants may only be appended. A new field of an end's details needs none, because `Details` holds JSON.
+//! Variants may only be appended. A new field of an end's details needs none, because they are stored as JSON.
 
+mod details;
 mod usage;
 
 use std::collections::BTreeMap;
@@ -32,7 +33,7 @@ impl Record {
     pub(super) fn is_released(&self) -> bool {
         match self {
             Self::Registered(_) | Self::Started { .. } | Self::Process { .. } | Self::Confirmed(_) => true,
-            Self::Ended(ends) => ends.iter().all(|end| outputs_of(end).is_none() && later_details(end).is_none()),
+            Self::Ended(ends) => ends.iter().all(|end| outputs_of(end).is_none()),
             Self::Outputs { .. } | Self::Uploading(_) => false,
         }
     }
@@ -66,8 +67,6 @@ enum RecordV1 {
     Outputs { attempt: AttemptV1, namespace: [u64; 2], patterns: String },
     Succeeded { attempt: AttemptV1, success: SuccessV1 },
     Stored { attempt: AttemptV1, success: SuccessV1, namespace: [u64; 2], listing: [u8; 32], files: u32, bytes: u64 },
-    // Versions up to 0.2.0 cannot read this. It precedes an end that has other details than its usage.
-    Details { attempt: AttemptV1, json: String },
 }
 
 /// Has the encoding of a `Vec<u8>`, but is written in one piece instead of byte by byte.
@@ -116,15 +115,7 @@ pub(crate) fn encode(record: &Record, batch: &mut Vec<u8>) {
 
 fn encode_details(end: &AttemptEnd, batch: &mut Vec<u8>) {
     usage::encode(&end.attempt, end.usage(), batch);
-    if let Some(details) = later_details(end) {
-        let json = serde_json::to_string(details).expect("details serialize");
-        batch.extend_from_slice(&antfarm_binary::encode(&RecordV1::Details { attempt: to_stored(&end.attempt), json }));
-    }
-}
-
-/// The details, if they have a field that no release stored.
-fn later_details(end: &AttemptEnd) -> Option<&Details> {
-    end.details.as_deref().filter(|details| **details != Details { usage: details.usage, ..Details::default() })
+    details::encode(end, batch);
 }
 
 fn outputs_of(end: &AttemptEnd) -> Option<Outputs> {
@@ -177,10 +168,7 @@ pub(crate) fn decode(batch: &[u8]) -> Option<Vec<Record>> {
                 details.insert(from_stored(attempt), Arc::new(Details { usage, ..Details::default() }));
                 continue;
             }
-            RecordV1::Details { attempt, json } => {
-                details.insert(from_stored(attempt), serde_json::from_str(&json).ok()?);
-                continue;
-            }
+            RecordV1::Confirmed { attempts } if attempts == [details::CARRIER] => continue,
             RecordV1::Started { attempt, mark, class, effects } => {
                 Record::Started { attempt: from_stored(attempt), mark, class: class.into(), effects: effects.into() }
             }
@@ -189,6 +177,12 @@ pub(crate) fn decode(batch: &[u8]) -> Option<Vec<Record>> {
             }
             RecordV1::Ended { report: Bytes(report) } => {
                 let mut ends = released_ends(Codec::Binary.decode(&report, LARGEST_FRAME_BYTES).ok()?)?;
+                if ends.iter().any(|end| to_stored(&end.attempt) == details::CARRIER) {
+                    let (attempt, rest) = details::decode(&ends)?;
+                    let known: &mut Arc<Details> = details.entry(from_stored(attempt)).or_default();
+                    *known = Arc::new(Details { usage: known.usage, ..rest });
+                    continue;
+                }
                 count += ends.len();
                 if count > MAX_REPORTS {
                     return None;

@@ -173,7 +173,7 @@ fn a_detail_that_a_later_version_adds_survives_a_restart_without_a_new_record() 
     let (disk, end) = (disk(), AttemptEnd { details: Some(Arc::new(details)), ..success(1, true) });
     let (mut journal, _) = open(&disk);
     journal.append_report(end.clone()).and_then(|()| journal.commit()).expect("a memory disk accepts writes");
-    assert!(!journal.is_released());
+    assert!(journal.is_released());
     assert!(open(&disk).1.reports.into_values().eq([end]));
 }
 

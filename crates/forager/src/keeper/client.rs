@@ -319,7 +319,7 @@ impl Client {
     }
 
     async fn ended(&mut self, attempt: AttemptRef, ended: Ended, rules: &ExitRules) {
-        let details = ended.measurement.map(|measurement| measurement.details().into());
+        let details = ended.reported_details().map(Into::into);
         let (end, log) = interpret_exit(ended, rules, self.context.result_bytes.bytes());
         self.emit(attempt, AttemptEvent::Ended { end, log, details }).await;
     }

@@ -168,7 +168,8 @@ impl Supervisor<'_> {
             let _ = poll(&mut [], Some(&timespec(backoff.next()))); // a signal only shortens the sleep
         }
         let measurement = Some(children.usage(SystemClocks::boot_time().saturating_sub(began)));
-        Ended { measurement, ..Ended::without_output(children.exit(), self.stopped.then_some(StopCause::Interrupted)) }
+        let stopped = self.stopped.then_some(StopCause::Interrupted);
+        Ended { measurement, details: children.details(), ..Ended::without_output(children.exit(), stopped) }
     }
 
     /// Waits until the program has exited, or its kill deadline has passed.

@@ -10,6 +10,7 @@ mod cycles;
 mod declared;
 pub(super) mod files;
 mod inputs;
+pub(super) mod launch;
 mod node;
 pub(super) mod options;
 mod reference;
@@ -26,7 +27,7 @@ use super::bare_tags::BareTags;
 use super::bounds::Bounds;
 use super::conditions::Conditions;
 use super::errors::Errors;
-use super::fields::Fields;
+use super::fields::{DEFAULT_FIELDS, Fields};
 use super::path::Path;
 use super::place::{Place, parsed};
 use super::{MAX_LIMIT, ReadOptions, Tree, expansion, lint, read};
@@ -208,7 +209,7 @@ struct Defaults {
 
 impl Defaults {
     fn read(place: Place<'_, '_>, errors: &mut Errors) -> Option<Self> {
-        let fields = Fields::read(place, &["timeout", "retries", "shell", "backoff", "resources", "secrets"], errors)?;
+        let fields = Fields::read(place, &DEFAULT_FIELDS, errors)?;
         Some(Self {
             timeout: fields.optional("timeout", errors, timeout),
             retries: fields.optional("retries", errors, retries),

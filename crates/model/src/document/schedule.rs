@@ -59,8 +59,8 @@ impl Schedule {
             Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => None,
         };
         let found = expand_run(self, self.id.clone(), tree, time, limits, Errors::default(), |graph, _, _| {
-            if graph::secrets::is_written_in(graph) {
-                return Some((FeatureLevel::V4, "secrets"));
+            if let Some(field) = graph::launch::written_in(graph) {
+                return Some((FeatureLevel::V4, field));
             }
             let field =
                 find(graph).or_else(|| find(graph.field("defaults")?)).or_else(|| in_nodes(graph.field("nodes")?));

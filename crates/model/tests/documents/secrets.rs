@@ -39,7 +39,7 @@ fn a_sub_graph_inherits_the_default_secrets_also_from_a_file() {
 
 #[test]
 fn a_graph_uses_secrets_if_a_node_has_one_or_a_sub_graph_has_the_field() {
-    let uses = |node| read(&format!("{{id: g, nodes: {{a: {{{node}}}}}}}")).uses_secrets();
+    let uses = |node| read(&format!("{{id: g, nodes: {{a: {{{node}}}}}}}")).has_launch_options();
     assert!(!uses("run: x, secrets: []") && !uses("graph: {nodes: {b: {run: x}}}"));
     assert!(uses("run: x, secrets: [A]") && uses("graph: {nodes: {b: {run: x, secrets: []}}}"));
     assert!(uses("graph: {nodes: {b: {graph: {defaults: {secrets: [A]}, nodes: {c: {tool: t}}}}}}"));
@@ -169,11 +169,32 @@ fn the_missing_secrets_are_those_that_no_forager_has_or_else_all() {
         let offered: Vec<_> = offered.iter().map(|text| names(text)).collect();
         names("A B").missing_from(offered.iter())
     };
-    assert_eq!(missing(&[]), Some(MissingSecrets::Nowhere(names("A B"))));
-    assert_eq!(missing(&["", "A C"]), Some(MissingSecrets::Nowhere(names("B"))));
+    assert_eq!(missing(&[]), Some(MissingSecrets::Nowhere { names: names("A B"), suggestion: String::new() }));
+    assert_eq!(missing(&["", "A C"]), Some(MissingSecrets::Nowhere { names: names("B"), suggestion: String::new() }));
     assert_eq!(missing(&["A", "B"]), Some(MissingSecrets::NotTogether(names("A B"))));
     assert_eq!(missing(&["A", "A B C"]), None);
     assert_eq!(SecretNames::NONE.missing_from([].iter()), None);
+}
+
+#[test]
+fn a_misspelled_secret_gets_the_name_that_a_forager_has() {
+    let remedy = |used| names(used).missing_from([names("API_KEY DB_PASSWORD")].iter()).expect("missing").remedy();
+    assert!(remedy("DB_PASWORD").ends_with(r#"; did you mean "DB_PASSWORD"?"#));
+    assert!(remedy("TOKEN").ends_with("=FILE`") && remedy("DB_PASSWORD DB_PASSWORD2").ends_with("=FILE`"));
+}
+
+#[test]
+fn other_natural_ways_to_use_a_secret_get_a_hint() {
+    let about = |node| {
+        let found = warnings(&format!("nodes: {{a: {{run: x, secrets: [DB_PASSWORD]}}, b: {{{node}}}}}"));
+        found.into_iter().map(|it| it.message).collect::<Vec<_>>().join("\n")
+    };
+    assert_eq!(about("run: echo $DB_PASSWORD"), "the node does not set $DB_PASSWORD; add it to the node's secrets");
+    assert!(about("run: echo $DB_PASWORD, secrets: [DB_PASSWORD]").ends_with("did you mean $DB_PASSWORD?"));
+    assert!(about("run: x, args: {P: {$secret: DB_PASSWORD}}").contains("list the name under the node's secrets"));
+    assert_eq!(about("run: echo $OTHER"), "");
+    let error = with_files("{id: g, secrets: [A], nodes: {a: {run: x}}}", &[]).expect_err("it is misplaced");
+    assert!(error.ends_with(r#"unknown field "secrets"; put it in a node, or under defaults"#), "{error}");
 }
 
 #[test]

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use antfarm_model::{
-    ContentDigest, CostClass, EffectClass, Epoch, FilePattern, Incarnation, Name, Namespace, Resources, SecretNames,
+    ContentDigest, CostClass, EffectClass, Epoch, FilePattern, Incarnation, LaunchOptions, Name, Namespace, Resources,
 };
 use serde::{Deserialize, Serialize};
 
@@ -68,9 +68,8 @@ pub struct Options {
     /// At least one amount, and none that is zero.
     #[serde(skip_serializing_if = "is_default")]
     pub resources: Option<Resources>,
-    /// The forager's secrets that the command gets as environment variables.
-    #[serde(skip_serializing_if = "is_default")]
-    pub secrets: SecretNames,
+    #[serde(flatten)]
+    pub launch: LaunchOptions,
     /// Whether the command's arguments are `null`, and stand for those that the session has sent in parts. The decoder
     /// puts them in, and clears this.
     #[serde(skip_serializing_if = "is_default")]

@@ -100,12 +100,28 @@ pub struct Failure {
 }
 
 /// What was observed about a program. A peer may ignore a field that it does not know.
+///
+/// The record travels whole from the sentry to the replicated state, which keeps all but `usage` as JSON.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Details {
     #[serde(skip_serializing_if = "is_default")]
     pub usage: Option<ResourceUsage>,
+    /// The status with which the program exited, unless that is 0.
+    #[serde(skip_serializing_if = "is_default")]
+    pub exit_code: Option<i32>,
+    /// The signal that ended the program.
+    #[serde(skip_serializing_if = "is_default")]
+    pub signal: Option<i32>,
     /// What a newer forager has journaled or sent.
     #[serde(flatten)]
     pub unknown: UnknownFields,
+}
+
+impl Details {
+    /// All fields but `usage`, which releases send and store in their own ways. `None` if none of them is set.
+    pub fn json_without_usage(&self) -> Option<String> {
+        let rest = Self { usage: None, ..self.clone() };
+        (!is_default(&rest)).then(|| serde_json::to_string(&rest).expect("details serialize"))
+    }
 }

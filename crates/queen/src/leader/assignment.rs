@@ -90,10 +90,12 @@ fn task(state: &State, graph: &GraphRecord, id: InstanceId, args: JsonText) -> O
     let (shape, node) = (graph.shape(), id.node);
     let (node_id, tool) = (shape.node(node)?.name(), shape.tool(node));
     let name = state.tool_name(tool.tool)?;
-    let accept = match (state.node_has_rate(id.graph, node), state.needs_slot(id.graph, node)) {
-        (true, _) => Acceptance::OnceStarted,
-        (false, true) => Acceptance::WithSlot,
-        (false, false) => Acceptance::Early,
+    let accept = if !state.needs_slot(id.graph, node) {
+        Acceptance::Early
+    } else if state.node_has_rate(id.graph, node) {
+        Acceptance::OnceStarted
+    } else {
+        Acceptance::WithSlot
     };
     Some(Arc::new(Task {
         graph_id: shape.graph().id.clone(),
@@ -109,7 +111,7 @@ fn task(state: &State, graph: &GraphRecord, id: InstanceId, args: JsonText) -> O
             accept,
             files: task_files::of_node(state, shape, node),
             resources: shape.request(node),
-            secrets: shape.secrets(node).clone(),
+            launch: shape.options(node).launch.clone(),
             ..Options::default()
         },
     }))

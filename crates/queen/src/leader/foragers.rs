@@ -11,7 +11,7 @@ use antfarm_protocol::{
 };
 use antfarm_scheduler::{
     AccessEvent, AttemptOutcome, Command, Event, Forager, InFlight, LeaseCommand, Liveness, Refusal, RejectReason,
-    Reply, Rule, recalls,
+    Reply, recalls,
 };
 
 use super::assign_latency::AssignLatency;
@@ -302,8 +302,8 @@ impl Foragers {
 
     fn on_end(&mut self, session @ Session { forager, .. }: Session, end: AttemptEnd, proposals: &mut Proposals) {
         let (attempt, id) = (end.attempt, convert::attempt_id(end.attempt));
-        if let Some(usage) = end.usage().filter(|_| self.context.read(|state| state.follows(Rule::Resources))) {
-            self.results.record_usage(forager, id, usage);
+        if let Some(details) = &end.details {
+            self.results.record_details(&self.context, forager, id, details);
         }
         let ended = |outcome| Command::End { forager, attempts: id.into(), outcome };
         let command = match end.ending {

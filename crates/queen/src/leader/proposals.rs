@@ -86,6 +86,11 @@ impl Proposals {
         self.queue.push_back(item);
     }
 
+    /// Queues an item ahead of all others.
+    pub(super) fn queue_first(&mut self, item: Item) {
+        self.queue.push_front(item);
+    }
+
     /// Queues a result, merging it into the previous command if both report the same outcome for adjacent instances.
     pub(super) fn queue_result(&mut self, forager: ForagerNo, attempt: AttemptRef, report: Command) {
         if let Some(Item { commands, origin: Origin::Results(of, attempts) }) = self.queue.back_mut()

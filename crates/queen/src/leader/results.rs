@@ -5,10 +5,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use antfarm_model::{ForagerNo, Outputs, ResourceUsage};
-use antfarm_protocol::session::AttemptEnd;
+use antfarm_model::{ForagerNo, Outputs};
+use antfarm_protocol::session::{AttemptEnd, Details};
 use antfarm_protocol::{AttemptRef, AttemptUsages, JsonText};
-use antfarm_scheduler::{AttemptId, AttemptOutcome, Command, FailureKind, ResourceCommand, Rule};
+use antfarm_scheduler::{AttemptId, AttemptOutcome, Command, FailureKind, Observed, ResourceCommand, Rule, State};
 
 use super::clock::Clock;
 use super::context::Context;
@@ -41,7 +41,7 @@ impl Report {
 #[derive(Default)]
 pub(super) struct ResultTracker {
     /// Reported usages that are not queued for proposal yet.
-    usages: BTreeMap<ForagerNo, Vec<(AttemptId, ResourceUsage)>>,
+    usages: BTreeMap<ForagerNo, Vec<(AttemptId, Observed)>>,
     /// Reported starts that are not queued for proposal yet.
     starts: BTreeSet<(ForagerNo, AttemptId)>,
     /// The monotonic time by which `starts` must be queued.
@@ -65,13 +65,26 @@ impl ResultTracker {
         for (forager, all) in std::mem::take(&mut self.usages) {
             for usages in all.chunks(AttemptUsages::MAX_USAGES) {
                 let commands = vec![ResourceCommand::ReportUsage { forager, usages: usages.into() }.into()];
-                proposals.requeue(vec![Item { commands, origin: Origin::Internal }]);
+                proposals.queue_first(Item { commands, origin: Origin::Internal });
             }
         }
     }
 
-    pub(super) fn record_usage(&mut self, forager: ForagerNo, attempt: AttemptId, usage: ResourceUsage) {
-        self.usages.entry(forager).or_default().push((attempt, usage));
+    /// Keeps an attempt's details for the next entry, unless this repeats a report or the state has no use for them.
+    pub(super) fn record_details(&mut self, context: &Context, forager: ForagerNo, id: AttemptId, details: &Details) {
+        let observed = |state: &State| {
+            let (_, instance) = state.instance(id.instance)?;
+            let usage =
+                details.usage.filter(|_| state.follows(Rule::Resources) && instance.usage(id.fence).is_none())?;
+            let is_stored =
+                |json: &String| state.follows(Rule::AttemptDetails) && json.len() <= Observed::MAX_DETAILS_BYTES;
+            Some(Observed { usage, details: details.json_without_usage().filter(is_stored).map(Into::into) })
+        };
+        if !self.uncommitted.contains_key(&(forager, id))
+            && let Some(observed) = context.read(observed)
+        {
+            self.usages.entry(forager).or_default().push((id, observed));
+        }
     }
 
     pub(super) fn record_start(&mut self, clock: &Clock, forager: ForagerNo, attempt: AttemptId) {

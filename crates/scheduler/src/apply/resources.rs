@@ -1,11 +1,11 @@
 //! Applies a [`ResourceCommand`], and keeps the requests of open attempts within their forager's capacity.
 
-use antfarm_model::{ForagerNo, ResourceUsage, Resources};
+use antfarm_model::{ForagerNo, Resources};
 
 use super::Answer;
 use super::step::Step;
 use crate::command::{Refusal, ResourceCommand};
-use crate::state::{AttemptId, Instances, Reply, Reservation};
+use crate::state::{AttemptId, Instances, Observed, Reply, Reservation};
 
 impl Step<'_> {
     pub(super) fn resources(&mut self, command: &ResourceCommand) -> Answer {
@@ -61,17 +61,18 @@ impl Step<'_> {
         }
     }
 
-    fn record_usage(&mut self, forager: ForagerNo, AttemptId { instance, fence }: AttemptId, usage: &ResourceUsage) {
+    fn record_usage(&mut self, forager: ForagerNo, AttemptId { instance, fence }: AttemptId, observed: &Observed) {
         let Some((graph, known)) = self.state.instance(instance) else { return };
         if known.forager_of(fence) != Some(forager) || known.usage(fence).is_some() {
             return;
         }
         let (tool, request) = (graph.shape().tool(instance.node).tool, graph.shape().request(instance.node));
         if let Some(tool) = self.state.core.tools.get_mut(&tool) {
-            tool.usage.add(usage, &request.unwrap_or_default());
+            tool.usage.add(&observed.usage, &request.unwrap_or_default());
         }
         if let Some(instance) = self.instance_mut(instance) {
-            instance.add_usage(fence, *usage);
+            let details = observed.details.clone().filter(|json| json.len() <= Observed::MAX_DETAILS_BYTES);
+            instance.add_observed(fence, Observed { details, ..*observed });
         }
     }
 }

@@ -2,11 +2,11 @@
 
 use std::sync::Arc;
 
-use antfarm_model::{ForagerNo, Incarnation, ResourceUsage};
+use antfarm_model::{ForagerNo, Incarnation};
 use serde::{Deserialize, Serialize};
 
 use super::Command;
-use crate::state::{AttemptId, ForagerCapacity, Reservation};
+use crate::state::{AttemptId, ForagerCapacity, Observed, Reservation};
 
 /// A command about resources.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -27,7 +27,7 @@ pub enum ResourceCommand {
         /// The reporting forager.
         forager: ForagerNo,
         /// Open or recently closed attempts, with their usage.
-        usages: Vec<(AttemptId, ResourceUsage)>,
+        usages: Vec<(AttemptId, Observed)>,
     },
 }
 
@@ -37,7 +37,7 @@ impl ResourceCommand {
         match self {
             Self::SetCapacity { capacity, .. } => capacity.as_ref().map_or(0, |capacity| capacity.resources.bytes()),
             Self::Reserve(all) => all.iter().map(|one| one.request.bytes()).sum(),
-            Self::ReportUsage { usages, .. } => size_of_val(&**usages),
+            Self::ReportUsage { usages, .. } => usages.iter().map(|one| size_of_val(one) + one.1.details_bytes()).sum(),
         }
     }
 }

@@ -71,10 +71,12 @@ impl State {
         let level = self.protocol_level(forager).unwrap_or(ProtocolLevel::V1);
         let lacks = |capability: Capability| !capability.is_offered_at(level);
         let has_files = |graph: &GraphRecord| graph.shape().file_support(id.node) != FileSupport::None;
+        let has_options = |graph: &GraphRecord| !graph.shape().options(id.node).launch.is_empty();
         (lacks(Capability::ItemKeys) && self.graph(id.graph).is_some_and(|graph| graph.needs_item_keys(id.node)))
             || (lacks(Capability::DisconnectGrace) && self.disconnect_grace(id).is_some())
             || (lacks(Capability::LargeArguments) && self.has_large_arguments(id))
             || (lacks(Capability::Files) && self.graph(id.graph).is_some_and(has_files))
+            || (lacks(Capability::LaunchOptions) && self.graph(id.graph).is_some_and(has_options))
     }
 
     /// Whether the arguments of an instance exceeded [`MAX_ARGS_BYTES`](crate::GraphRecord::MAX_ARGS_BYTES) when it

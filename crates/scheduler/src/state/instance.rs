@@ -232,8 +232,8 @@ pub(crate) struct History {
 pub(crate) struct Extras {
     /// The files of the attempt whose result the instance has.
     pub(crate) outputs: Option<Box<Outputs>>,
-    /// What the recent attempts used.
-    pub(crate) usages: Vec<(Fence, ResourceUsage)>,
+    /// What was observed about the recent attempts.
+    pub(crate) observed: Vec<(Fence, super::Observed)>,
 }
 
 /// The attempt history and result of an instance.
@@ -329,7 +329,13 @@ impl Instance {
     /// What an attempt's program used, if its forager reported that.
     #[doc(hidden)]
     pub fn usage(&self, fence: Fence) -> Option<ResourceUsage> {
-        self.extras()?.usages.iter().find(|(of, _)| *of == fence).map(|(_, usage)| *usage)
+        self.observed(fence).map(|observed| observed.usage)
+    }
+
+    /// What a forager reported about an attempt's program.
+    #[doc(hidden)]
+    pub fn observed(&self, fence: Fence) -> Option<&super::Observed> {
+        self.extras()?.observed.iter().find(|(of, _)| *of == fence).map(|(_, observed)| observed)
     }
 
     /// Whether the instance has failed because its last attempt was killed at its memory limit.
@@ -339,12 +345,12 @@ impl Instance {
         self.state == InstanceState::Failed && usage.is_some_and(|usage| usage.out_of_memory)
     }
 
-    /// Records an attempt's usage, and drops that of attempts which the history no longer lists.
-    pub(crate) fn add_usage(&mut self, fence: Fence, usage: ResourceUsage) {
+    /// Records what was observed about an attempt, and drops that of attempts which the history no longer lists.
+    pub(crate) fn add_observed(&mut self, fence: Fence, observed: super::Observed) {
         self.change_extras(|extras, history| {
-            extras.usages.retain(|(of, _)| history.forager_of(*of).is_some());
-            extras.usages.reserve_exact(1);
-            extras.usages.push((fence, usage));
+            extras.observed.retain(|(of, _)| history.forager_of(*of).is_some());
+            extras.observed.reserve_exact(1);
+            extras.observed.push((fence, observed));
         });
     }
 
@@ -409,7 +415,8 @@ impl History {
 impl Extras {
     fn bytes(&self) -> usize {
         let outputs = self.outputs.as_deref().map_or(0, size_of_val);
-        [size_of::<Self>(), outputs, size_of_val(&*self.usages)].into_iter().map(allocated).sum()
+        let details = self.observed.iter().map(|(_, observed)| observed.details_bytes());
+        [size_of::<Self>(), outputs, size_of_val(&*self.observed)].into_iter().chain(details).map(allocated).sum()
     }
 }
 

@@ -1,5 +1,7 @@
 //! The records about CPUs, memory and other resources: capacities, reservations and measured usage.
 
+use std::sync::Arc;
+
 use antfarm_model::{Elapsed, Enforcement, ForagerNo, ResourceUsage, Resources, Span};
 use serde::{Deserialize, Serialize};
 
@@ -30,6 +32,30 @@ pub struct Reservation {
 impl Reservation {
     /// The least time for which smaller instances may overtake.
     pub const DELAY: Span = Span::from_secs(5);
+}
+
+/// What a forager observed about the program of one attempt.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Observed {
+    /// What the program used.
+    pub usage: ResourceUsage,
+    /// Everything else, as a JSON object that only the API reads. It needs feature level 4.
+    pub details: Option<Arc<str>>,
+}
+
+impl Observed {
+    /// The maximum length of `details`. Longer ones are not recorded.
+    pub const MAX_DETAILS_BYTES: usize = 1 << 10;
+
+    pub(crate) fn details_bytes(&self) -> usize {
+        self.details.as_deref().map_or(0, |json| 2 * size_of::<usize>() + json.len())
+    }
+}
+
+impl From<ResourceUsage> for Observed {
+    fn from(usage: ResourceUsage) -> Self {
+        Self { usage, details: None }
+    }
 }
 
 /// What all measured attempts of a tool have used and requested.

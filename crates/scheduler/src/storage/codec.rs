@@ -42,7 +42,7 @@ use v3::files::GraphFilesV3;
 use v3::flow::{GateV3, GraphFlowV3, NodeOptionsV3};
 use v3::instance::InstanceV3;
 use v3::{CommandV3, EntryV3, RecordV3};
-use v4::{CommandV4, EntryV4, NodeOptionsV4, RecordV4};
+use v4::{CommandV4, EntryV4, InstanceV4, NodeOptionsV4, RecordV4};
 
 /// The type tag in a blob's header. Variants are appended, never renumbered.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -126,7 +126,7 @@ pub(crate) fn encode_workflow(
 fn encode_graph(graph: &GraphDefinition, controls: &ControlsV2, constraints: &Constraints) -> Vec<u8> {
     let plain = GraphV1::borrowed(graph);
     let with_files = |plain| ((plain, controls, ConstraintsV2::freeze(constraints)), GraphFilesV3::of(graph));
-    if graph.uses_secrets() {
+    if graph.has_launch_options() {
         encode(Kind::Graph, 4, &(with_files(plain), GraphFlowV3::<NodeOptionsV4>::of(graph)))
     } else if graph.bundle.is_some() || graph.uses_store() || graph.has_options() {
         encode(Kind::Graph, 3, &(with_files(plain), GraphFlowV3::<NodeOptionsV3>::of(graph)))
@@ -223,9 +223,12 @@ pub(crate) fn decode_record(bytes: &[u8]) -> Result<Record, CodecError> {
 pub(crate) fn write_instances(instances: &[Instance], write: &mut dyn FnMut(&[u8])) {
     if instances.iter().all(InstanceV1::fits) {
         antfarm_binary::encode_in_pieces(&FrozenSlice::<_, InstanceV1>::new(instances), write);
-    } else {
+    } else if instances.iter().all(InstanceV3::fits) {
         write(&encode(Kind::SnapshotRecord, 3, &()));
         antfarm_binary::encode_in_pieces(&FrozenSlice::<_, InstanceV3>::new(instances), write);
+    } else {
+        write(&encode(Kind::SnapshotRecord, 4, &()));
+        antfarm_binary::encode_in_pieces(&FrozenSlice::<_, InstanceV4>::new(instances), write);
     }
 }
 

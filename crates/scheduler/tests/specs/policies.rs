@@ -61,6 +61,10 @@ impl Cluster {
     pub(crate) fn give_secrets(&mut self, forager: ForagerNo, names: &[&str]) -> Result<Reply, Refusal> {
         let secrets = SecretNames::new(names.iter().copied()).expect("they are valid");
         let incarnation = self.incarnation(forager);
+        if !names.is_empty() {
+            let level = LeaseCommand::set_protocol_level(forager, incarnation, antfarm_model::ProtocolLevel::V4);
+            self.apply_one(Command::Lease(level))?;
+        }
         self.apply_one(Command::Lease(LeaseCommand::SetSecrets { forager, incarnation, secrets }))
     }
 

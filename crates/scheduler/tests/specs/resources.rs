@@ -36,7 +36,8 @@ impl Cluster {
     pub(crate) fn offer(&mut self, forager: ForagerNo, capacity: &str) {
         let (incarnation, resources) = (self.incarnation(forager), capacity.parse().expect("valid amounts"));
         let capacity = Some(ForagerCapacity { resources, enforcement: Enforcement::Watch }.into());
-        let level = Command::Lease(LeaseCommand::set_protocol_level(forager, incarnation, ProtocolLevel::V3));
+        let level = self.state.protocol_level(forager).unwrap_or(ProtocolLevel::V3).max(ProtocolLevel::V3);
+        let level = Command::Lease(LeaseCommand::set_protocol_level(forager, incarnation, level));
         let answers = self.apply(vec![level, ResourceCommand::SetCapacity { forager, incarnation, capacity }.into()]);
         assert!(answers.iter().all(Result::is_ok), "{answers:?}");
     }

@@ -1,8 +1,8 @@
 //! A node with `secrets` runs only on a forager that has all of them.
 
-use antfarm_model::{FeatureLevel, ForagerNo, GraphNo, Order, Placement, SHELL_TOOL, SecretNames};
+use antfarm_model::{FeatureLevel, ForagerNo, GraphNo, Order, Placement, SHELL_TOOL, SecretNames, Span};
 use antfarm_scheduler::{
-    Command, Entry, Instances, LeaseCommand, LoadError, Refusal, Registration, Retry, State, recalls,
+    Command, Entry, Instances, LeaseCommand, LoadError, Refusal, Registration, Reservation, Retry, State, recalls,
 };
 use expect_test::expect;
 
@@ -45,6 +45,8 @@ fn a_node_waits_for_a_forager_with_all_its_secrets_without_blocking_other_nodes(
         submit(&mut cluster, "a: {run: x, secrets: [A, B]}, b: {run: x}");
         assert_eq!(force(&mut cluster, x), Some(Refusal::SecretsNotThere));
         assert_eq!(cluster.work(), ["g/b to x"]);
+        let old = add_forager(&mut cluster, "old", &[]);
+        assert_eq!(force(&mut cluster, old), Some(Refusal::NoSuchToolThere));
         add_forager(&mut cluster, "y", &["B"]);
         assert_eq!(cluster.work(), [""; 0]);
         add_forager(&mut cluster, "z", &["A", "B", "C"]);
@@ -157,6 +159,45 @@ fn prefetched_work_is_recalled_only_for_a_forager_that_has_its_secrets() {
     assert_eq!(recalls(&cluster.state, &cluster.liveness), []);
     cluster.give_secrets(y, &["A"]).expect("it has registered");
     assert_eq!(recalls(&cluster.state, &cluster.liveness).len(), 1);
+}
+
+#[test]
+fn only_a_forager_with_the_secrets_is_reserved_for_a_large_request() {
+    let mut cluster = cluster();
+    let [x, y] = ["x", "y"].map(|name| cluster.forager(name, 8, &[SHELL_TOOL]));
+    cluster.offer(x, "cpus=2");
+    cluster.offer(y, "cpus=2");
+    cluster.give_secrets(x, &["B"]).expect("it has registered");
+    cluster.give_secrets(y, &["A"]).expect("it has registered");
+    let mut run = |graph: &str| {
+        cluster.submit(graph).expect("it is valid");
+        cluster.work();
+    };
+    run("{id: first, nodes: {a: {run: x, pin: y, resources: {cpus: 1}}}}");
+    run("{id: g, nodes: {a: {run: x, secrets: [A], resources: {cpus: 2}}}}");
+    cluster.advance_time(Span(1));
+    cluster.submit("{id: small, nodes: {a: {run: x, array: {count: 99}, resources: {cpus: 1}}}}").expect("valid");
+    cluster.work();
+    cluster.succeed(y, cluster.open(y)[0], "1").expect("it is open");
+    cluster.advance_time(Reservation::DELAY);
+    cluster.heartbeat_all();
+    cluster.work();
+    assert_eq!([x, y].map(|it| cluster.state.reserved_for(it)), [None, Some("g/a".to_owned())]);
+}
+
+#[test]
+fn the_only_forager_with_a_secret_keeps_its_work_however_often_that_fails() {
+    let mut cluster = cluster();
+    let x = add_forager(&mut cluster, "x", &["A"]);
+    add_forager(&mut cluster, "y", &["B"]);
+    let node = "{run: x, secrets: [A], retries: 0, array: {count: 40}}";
+    cluster.submit(&format!("{{id: g, on_failure: continue, nodes: {{a: {node}}}}}")).expect("it is valid");
+    for _ in 0..40 {
+        cluster.heartbeat_all();
+        cluster.work();
+        assert_eq!((cluster.state.open_count(), cluster.open(x).len()), (1, 1));
+        cluster.fail(x, cluster.open(x)[0]).expect("it is open");
+    }
 }
 
 #[test]

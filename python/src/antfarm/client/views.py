@@ -79,6 +79,11 @@ class DecidedView(TypedDict):
     why: str
 
 
+class AttemptDetails(TypedDict):
+    exit_code: NotRequired[int | None]
+    signal: NotRequired[int | None]
+
+
 class Outputs(TypedDict):
     bytes: int
     files: int
@@ -94,6 +99,7 @@ class Attempt(TypedDict):
     cause: NotRequired[str | None]
     closed_at: NotRequired[str | None]
     decided: NotRequired[DecidedView | None]
+    details: NotRequired[AttemptDetails | None]
     epoch: int
     fence: int
     forager: str
@@ -191,6 +197,7 @@ class TroubleView(TypedDict):
     cause: NotRequired[str | None]
     forager: NotRequired[str | None]
     id: str
+    not_started: NotRequired[bool]
     reason: NotRequired[str | None]
     state: InstanceState
 

@@ -142,8 +142,12 @@ fn a_value_in_place_of_a_path_fails_the_attempt_without_reaching_a_queen_and_a_r
     let cluster = start();
     set_secrets(&cluster, "[secrets]\nDB = 'hunter2'\n");
     submit(&cluster, "g", &json!({"run": "echo ${#DB}", "output": "json", "secrets": ["DB"], "retries": 0}));
-    let failed = cluster.antfarm(&["graph", "wait", "g"]).exits(1).stdout;
-    assert!(failed.contains("secrets.DB: cannot use its file"), "{failed}");
+    let failed = cluster.antfarm(&["graph", "wait", "g"]).exits(1);
+    let explained = cluster.antfarm(&["node", "explain", "g/n"]).exits(0);
+    for said in [failed, explained].map(|it| it.stdout + &it.stderr) {
+        assert!(said.contains("secrets.DB: cannot use its file") && !said.contains("node logs"), "{said}");
+    }
+    assert_eq!(cluster.leader().metric(r#"antfarm_secret_foragers{secret="DB"}"#).ok(), Some(1.0));
     assert!(!show(&cluster, "g/n").to_string().contains("hunter2"));
     cluster.scratch().write("hunter2", VALUE);
     let _ = cluster.antfarm(&["graph", "retry", "g"]).exits(0);
@@ -162,6 +166,7 @@ fn dev_runs_the_manuals_example_and_refuses_a_mistaken_secret_without_repeating_
     };
     for (option, cause) in [
         ("", "add --secret DB_PASSWORD=FILE"),
+        ("--secret DB_PASWORD=db", "did you mean \"DB_PASWORD\"?"),
         ("--secret hunter2", "NAME=FILE"),
         ("--secret DB_PASSWORD=hunter2", "the path of a file"),
         ("--secret ANTFARM_A=db", "reserved"),
@@ -171,6 +176,8 @@ fn dev_runs_the_manuals_example_and_refuses_a_mistaken_secret_without_repeating_
     }
     let done = dev("--secret DB_PASSWORD=db").exits(0);
     assert_eq!(done.json()["graphs"][0]["results"], json!({"check": "the password has 17 characters"}));
+    scratch.write("g.yaml", "{id: g, nodes: {s: {graph: {defaults: {secrets: [DB]}, nodes: {a: {run: x}}}}}}");
+    assert!(dev("").exits(2).stderr.contains("the sub-graph of s uses the secret DB"));
 }
 
 #[test]

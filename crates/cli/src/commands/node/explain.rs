@@ -47,12 +47,11 @@ impl Explain {
     }
 }
 
-/// Whether the instance, or the one that failed in its sub-graph, had an attempt.
+/// Whether a program ran for the instance, or for the one that failed in its sub-graph, or a worker logged why not.
 async fn has_log(client: &Client, graph: &str, node: &Node) -> bool {
-    match node.flow.sub_graph.as_ref().and_then(|it| it.failure.as_ref()) {
-        Some(failure) => client.show_node(graph, &failure.id).await.is_ok_and(|node| node.attempts > 0),
-        None => node.attempts > 0,
-    }
+    let id = node.flow.sub_graph.as_ref().and_then(|it| it.failure.as_ref()).map_or(&node.id, |failure| &failure.id);
+    let last = client.list_attempts(graph, id).await.ok().and_then(|mut list| list.attempts.pop());
+    last.is_some_and(|last| last.manner.as_deref() != Some("not_started") || hints::has_lines(last.message.as_deref()))
 }
 
 fn text(explained: &ExplanationView) -> String {

@@ -90,9 +90,8 @@ impl Attempts {
         if let Some(field) = task.options.unknown.keys().next() {
             return fail(false, format!("the forager {forager} does not know the option `{field:.100}`; upgrade it"));
         }
-        task.options.files.as_ref().filter(|files| files.needs_directory())?;
+        task.options.files.as_ref().filter(|files| files.needs_directory() && self.tools.files_of(task).is_none())?;
         match self.tools.find(tool)? {
-            Tool::Program(program) if program.allows_files() => None,
             Tool::Program(_) => fail(
                 false,
                 format!(
@@ -119,7 +118,7 @@ impl Attempts {
             name,
             bundle,
             is_guarded,
-            secrets: assign.task.options.secrets.clone(),
+            secrets: assign.task.options.launch.secrets.clone(),
             request: request.clone(),
         });
         self.allocations.allocate(assign.attempt, request, worker.as_ref())

@@ -1,7 +1,9 @@
 //! Encodes a record as a sequence of named fields, each `[name length u8][name][value length u32, little endian][value]`.
 //!
-//! A field that has its default value is omitted. A value is another record, raw bytes or bincode, so a reader can skip
+//! A field that has its default value is omitted. A value is another record, raw bytes, JSON or bincode, so a reader can skip
 //! and name a field that it does not know, at any depth.
+
+use antfarm_protocol::session::Details;
 
 use crate::attempt::Log;
 
@@ -135,6 +137,17 @@ impl Value for Vec<u8> {
 
     fn read(bytes: &[u8], _: &mut Skipped) -> Option<Self> {
         Some(bytes.to_vec())
+    }
+}
+
+impl Value for Details {
+    fn write(&self, out: &mut Vec<u8>) {
+        serde_json::to_writer(out, self).expect("details serialize");
+    }
+
+    fn read(bytes: &[u8], _: &mut Skipped) -> Option<Self> {
+        // Details never change an outcome, so unreadable ones are no reason to doubt the end.
+        Some(serde_json::from_slice(bytes).unwrap_or_default())
     }
 }
 

@@ -27,7 +27,7 @@ record!(ExitRules: output, no_retry_exit_codes, is_shell);
 record!(Allocation: millicpus, memory_bytes, gpus, named, is_enforced, cgroup);
 record!(WorkerCall: tool, bundle, variables, dir, kills_on_failure, outputs);
 record!(WorkerBundle: digest, archive);
-record!(Ended: exit, stopped, too_large, masked, measurement, log, output);
+record!(Ended: exit, stopped, too_large, masked, measurement, details, log, output);
 record!(Measurement: cpu_ms, run_ms, peak_memory_bytes, killed_at_bytes);
 record!(InventoryEntry: attempt, mark, guarded, grace, rules, allocation, program, has_ended);
 
@@ -114,7 +114,7 @@ pub(super) fn join_start(base: Base, grace_ms: u64, options: Option<Options>, on
 
 /// The messages of an end. A forager below level 5 has no `on_masked` setting, and reports no usage.
 pub(super) fn split_ended(attempt: AttemptRef, ended: Ended, level: KeeperLevel) -> Vec<Event> {
-    let Ended { exit, stopped, output, too_large, masked, log, measurement } = ended;
+    let Ended { exit, stopped, output, too_large, masked, log, measurement, details: _ } = ended;
     let report = Report { exit: exit_at(exit, level), stopped, output, too_large, log_end: log.end() };
     let log_start = log.before_end().filter(|_| level >= KeeperLevel::Options).map(Event::LogStart);
     let measured = measurement.filter(|_| level >= KeeperLevel::Workers).map(|it| Event::Measured(it.into()));

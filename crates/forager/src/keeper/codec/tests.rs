@@ -25,6 +25,13 @@ fn records_match_their_golden_bytes() {
 }
 
 #[test]
+fn the_details_of_an_end_pass_through_with_the_fields_that_a_newer_sentry_adds() {
+    let details = serde_json::from_str(r#"{"exit_code":3,"new":[1]}"#).expect("they are valid");
+    let event = || end(Ended { details: Clone::clone(&details), ..full_end() });
+    assert_eq!(decode_event(&encode_event(event(), LATEST).expect("it fits")), Some(event()));
+}
+
+#[test]
 fn fields_with_their_default_value_are_omitted() {
     check_request(KeeperRequest::Start(Box::default()), LATEST, "020000000180");
     check_event(end(Ended::default()), LATEST, &["06000000018101020304"]);
@@ -191,7 +198,7 @@ fn plain_end(exit: Exit) -> Ended {
     Ended { exit, output: vec![1], log: (vec![2], 1, 0).into(), ..Ended::default() }
 }
 
-/// An end in which no field has its default value.
+/// An end in which only the details have their default value.
 pub(in crate::keeper) fn full_end() -> Ended {
     Ended {
         stopped: Some(StopCause::Cancelled),

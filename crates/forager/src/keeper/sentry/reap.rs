@@ -4,6 +4,7 @@ use std::os::unix::process::ExitStatusExt;
 use std::process::ExitStatus;
 use std::time::Duration;
 
+use antfarm_protocol::session::Details;
 use rustix::io::Errno;
 use rustix::process::{Pid, WaitId, WaitIdOptions, WaitOptions, wait, waitid};
 
@@ -75,6 +76,16 @@ impl Children {
     pub(super) fn exit(&self) -> Exit {
         let exit = |status: ExitStatus| status.code().map(Exit::Code).or(status.signal().map(Exit::Signal));
         self.status.and_then(exit).unwrap_or(Exit::Unknown)
+    }
+
+    /// What the attempt's record shows about the program, apart from its usage.
+    pub(super) fn details(&self) -> Option<Box<Details>> {
+        let details = Details {
+            exit_code: self.status.and_then(|status| status.code()).filter(|code| *code != 0),
+            signal: self.status.and_then(|status| status.signal()),
+            ..Details::default()
+        };
+        (details != Details::default()).then(|| details.into())
     }
 
     /// What the reaped children used, with the descendants that they had reaped.

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use antfarm_env::Env;
 use antfarm_protocol::AttemptRef;
+use antfarm_protocol::session::Details;
 use tokio::sync::{mpsc, watch};
 
 use super::stop::StopSchedule;
@@ -37,13 +38,15 @@ pub(super) async fn supervise(
             biased;
             ProgramEnd { code, output } = &mut run => {
                 let output = output.into_bytes();
-                break Ended { output, ..Ended::without_output(Exit::Code(code), None) };
+                let details = (code != 0).then(|| Details { exit_code: Some(code), ..Details::default() }.into());
+                break Ended { output, details, ..Ended::without_output(Exit::Code(code), None) };
             }
             changed = deadlines.changed() => if changed.is_err() {
                 return; // the keeper was killed, which also kills the program
             },
             () = tokio::time::sleep(stop_in) => if schedule.deadlines().stop_at <= env.boot_time() {
-                break Ended::without_output(Exit::Signal(SIGTERM), Some(schedule.cause()));
+                let details = Some(Details { signal: Some(SIGTERM), ..Details::default() }.into());
+                break Ended { details, ..Ended::without_output(Exit::Signal(SIGTERM), Some(schedule.cause())) };
             },
         }
     };

@@ -1,7 +1,7 @@
 //! Compiles one node of a document to a [`NodeDefinition`].
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 
 use super::args::ArgsCompiler;
 use super::control::{self, Moment};
@@ -9,7 +9,7 @@ use super::declared::{Declarations, Declared, Size};
 use super::inputs::Producers;
 use super::reference::Resolver;
 use super::run::Run;
-use super::{Defaults, files, requires, resources, retries, secrets, timeout};
+use super::{Defaults, files, launch, requires, resources, retries, timeout};
 use super::{options, sub_graph};
 use crate::document::Tree;
 use crate::document::Value;
@@ -19,11 +19,11 @@ use crate::document::path::Path;
 use crate::document::place::{Place, parsed};
 use crate::{
     Action, Args, Dependency, InvalidResource, Labels, Limits, Manifest, Name, NodeDefinition, NodeFiles, NodeOptions,
-    Reference, SHELL_TOOL, SecretNames, Variable, When,
+    Reference, SHELL_TOOL, Variable, When,
 };
 
 /// The fields of a node in the list form of `nodes`. In the map form, the key replaces `id`.
-const FIELDS: [&str; 29] = [
+const OWN_FIELDS: [&str; 28] = [
     "id",
     "tool",
     "args",
@@ -52,8 +52,9 @@ const FIELDS: [&str; 29] = [
     "effects",
     "cost_class",
     "persistent",
-    "secrets",
 ];
+
+static FIELDS: LazyLock<Vec<&str>> = LazyLock::new(|| [&OWN_FIELDS, launch::FIELDS].concat());
 
 /// The values of `when`. `None` is `none_failed`.
 const WHEN: [(&str, Option<When>); 4] = [
@@ -176,10 +177,10 @@ impl<'c, 't, 'p> Compiler<'c, 't, 'p> {
         }
         let mut after =
             fields.optional("after", errors, |place, errors| after(place, resolver, errors)).unwrap_or_default();
-        let secrets = if run.is_some() { self.secrets(place, &fields) } else { SecretNames::NONE };
+        let launch = run.as_ref().map(|_| launch::read(place, &fields, &self.defaults, errors)).unwrap_or_default();
         let run = run.map(|run| run.options).unwrap_or_default();
         let options =
-            NodeOptions { none_failed: when == Some(None), run, secrets, ..self.options(place, &fields, resolver) };
+            NodeOptions { none_failed: when == Some(None), run, launch, ..self.options(place, &fields, resolver) };
         after.extend(options.sources());
         let errors = &mut *self.errors;
         let inputs = fields.optional("inputs", errors, |place, errors| {
@@ -239,15 +240,6 @@ impl<'c, 't, 'p> Compiler<'c, 't, 'p> {
             }
         }
         options
-    }
-
-    /// The secrets of a node with `run`. Its own list replaces the default one.
-    fn secrets(&mut self, place: Place<'_, '_>, fields: &Fields<'_, '_>) -> SecretNames {
-        let own = fields
-            .optional("secrets", self.errors, |place, errors| secrets::read(place, errors).or(Some(SecretNames::NONE)));
-        let names = own.unwrap_or_else(|| self.defaults.secrets.clone());
-        secrets::refuse_in_args(place, &names, self.errors);
-        names
     }
 
     fn set_options(&mut self, place: Place<'_, '_>, node: &mut NodeDefinition, options: NodeOptions) {

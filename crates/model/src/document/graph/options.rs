@@ -11,7 +11,7 @@ use crate::document::manifest::FACTORS_PERCENT;
 use crate::document::path::Path;
 use crate::document::place::{Place, parsed};
 use crate::document::quote::quote;
-use crate::{Action, Approval, Backoff, Name, NodeCondition, NodeOptions, RunOptions, SecretNames, Span};
+use crate::{Action, Approval, Backoff, LaunchOptions, Name, NodeCondition, NodeOptions, RunOptions, Span};
 
 /// The maximum length of a description or a prompt.
 const MAX_TEXT_BYTES: usize = 4_096;
@@ -30,14 +30,14 @@ pub(super) fn read(fields: &Fields<'_, '_>, resolver: Resolver<'_, '_, '_>, erro
         action: fields.optional("approval", errors, approval).map(Action::Approval),
         resources: fields.optional("resources", errors, super::resources::read).map(Arc::new),
         run: RunOptions::default(),
-        secrets: SecretNames::NONE,
+        launch: LaunchOptions::default(),
     }
 }
 
 /// Reports the fields that need a program, in a node whose `action` is `approval` or `graph`.
 pub(super) fn refuse_program_fields(fields: &Fields<'_, '_>, action: &str, errors: &mut Errors) {
     let other = if action == "graph" { "approval" } else { "inputs" };
-    for field in [
+    let fields_of_programs = [
         "tool",
         "run",
         "shell",
@@ -52,9 +52,9 @@ pub(super) fn refuse_program_fields(fields: &Fields<'_, '_>, action: &str, error
         "effects",
         "cost_class",
         "persistent",
-        "secrets",
         other,
-    ] {
+    ];
+    for field in fields_of_programs.into_iter().chain(super::launch::FIELDS.iter().copied()) {
         let advice = match (action, field) {
             (_, "timeout") => "; use deadline",
             ("graph", "outputs") => "; it has the outputs of the node that the sub-graph's result names",

@@ -48,12 +48,13 @@ impl<'t> Run<'t> {
             refuse(fields, "shell", errors, "applies only to a node with run");
             refuse(fields, "output", errors, "applies only to a node with run; a tool sets output next to its command");
             refuse(fields, "persistent", errors, "applies only to a node with run; a tool sets it next to its command");
-            refuse(
-                fields,
-                "secrets",
-                errors,
-                "applies only to a node with run; a tool gets secrets from secret_env in the forager's configuration",
-            );
+            for &field in super::launch::FIELDS {
+                let for_tools = "; a tool gets secrets from secret_env in the forager's configuration";
+                let advice = if field == "secrets" { for_tools } else { "" };
+                fields.optional(field, errors, |place, errors| {
+                    place.reject::<()>(errors, || format!("applies only to a node with run{advice}"))
+                });
+            }
             for field in ["effects", "cost_class"] {
                 refuse(fields, field, errors, "applies only to a node with run; a tool has it in its manifest");
             }

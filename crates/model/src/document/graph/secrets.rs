@@ -7,7 +7,6 @@ use crate::SecretNames;
 use crate::document::errors::Errors;
 use crate::document::path::Path;
 use crate::document::place::Place;
-use crate::document::written::for_each_node;
 use crate::document::{Tree, Value};
 
 const ONLY_NAMES: &str = "takes only names, such as [DB_PASSWORD], and no values; a value belongs in a file that the forager lists under [secrets]";
@@ -47,14 +46,4 @@ pub(super) fn refuse_in_args(node: Place<'_, '_>, secrets: &SecretNames, errors:
             format!("is also in {list}, and a variable has only one value; remove one of them")
         });
     }
-}
-
-/// Whether a graph, its `defaults` or its nodes have the field, at any depth.
-pub(in crate::document) fn is_written_in(graph: &Tree<'_>) -> bool {
-    let in_defaults = |graph: &Tree<'_>| graph.field("defaults").is_some_and(|it| it.field("secrets").is_some());
-    let mut found = in_defaults(graph);
-    for_each_node(graph, None, &mut |node| {
-        found |= node.tree.field("secrets").is_some() || node.tree.field("graph").is_some_and(in_defaults);
-    });
-    found
 }

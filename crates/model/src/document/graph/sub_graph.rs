@@ -7,7 +7,7 @@ use std::cell::Cell;
 use std::collections::BTreeSet;
 
 use super::reference::Resolver;
-use super::{Bundle, compile_nested, secrets};
+use super::{Bundle, compile_nested, launch};
 use crate::document::bounds::Bounds;
 use crate::document::conditions::Conditions;
 use crate::document::errors::Errors;
@@ -88,7 +88,7 @@ pub(super) fn read<'t>(
     inherit(&mut entries, defaults);
     let (tree, mut document) = (Tree { value: Value::Map(entries), position: place.tree.position }, String::new());
     tree.write_json(&mut document);
-    let uses_secrets = secrets::is_written_in(&tree);
+    let has_launch_options = launch::written_in(&tree).is_some();
     let has_items = node.tree.field("for_each").or(node.tree.field("array")).is_some();
     let prefix_len = outer.prefix_len + name.len() + 1 + if has_items { INDEX_LENGTH } else { 0 };
     let (args, nesting) =
@@ -102,7 +102,7 @@ pub(super) fn read<'t>(
         tools: tools.into_iter().cloned().collect(),
         imports,
         uses_store,
-        uses_secrets,
+        has_launch_options,
     })
 }
 

@@ -252,7 +252,14 @@ fn an_older_forager_is_not_sent_what_it_cannot_obey() {
         (assignment("t", "1", Options { resources: None, ..all_options() }), 3),
         (assignment("t", "1", Options { files: None, ..all_options() }), 3),
         (keyed, 3),
-        (assignment(SHELL_TOOL, r#"{"run":"a"}"#, Options { secrets, ..Options::default() }), 4),
+        (
+            assignment(
+                SHELL_TOOL,
+                r#"{"run":"a"}"#,
+                Options { launch: antfarm_model::LaunchOptions { secrets }, ..Options::default() },
+            ),
+            4,
+        ),
     ] {
         let first = (1..=4).find(|level| assignment.unsupported_at(ProtocolLevel(*level)).is_none());
         assert_eq!(first, Some(lowest), "{assignment:?}");

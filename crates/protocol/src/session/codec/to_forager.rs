@@ -42,14 +42,14 @@ impl Assignment {
     /// careful course. A pure attempt needs no key, and a tool runs without a bundle that it may not receive.
     pub fn unsupported_at(&self, level: ProtocolLevel) -> Option<&'static str> {
         let Task { effects, command, options, .. } = &*self.task;
-        let Options { grace_ms: _, accept: _, files, resources, secrets, transferred_args: _, unknown: _ } = options;
+        let Options { grace_ms: _, accept: _, files, resources, launch, transferred_args: _, unknown: _ } = options;
         let needs_files = match command {
             Command::Tool(_) => files.as_ref().is_some_and(Files::needs_directory),
             Command::Script(_) => files.is_some(),
             Command::Worker(_) => true,
         };
-        if level < ProtocolLevel::V4 && !secrets.is_empty() {
-            Some("secrets need a forager newer than 0.2.0")
+        if level < ProtocolLevel::V4 && !launch.is_empty() {
+            Some("secrets and the other fields of feature level 4 need a forager newer than 0.2.0")
         } else if level >= ProtocolLevel::V3 {
             None
         } else if self.item_key.is_some() && *effects != EffectClass::Pure {

@@ -1,16 +1,19 @@
 //! Format version 4: the commands and snapshot records that feature level 4 adds. It may change until it is released.
 
 mod forager;
+mod instance;
 mod node;
 
 use antfarm_model::SecretNames;
 
 use super::frozen::{Frozen, frozen, stored_enum};
-use super::v1::values::InstanceIdV1;
+use super::v1::values::{AttemptIdV1, InstanceIdV1};
 use super::v3::CommandV3;
-use crate::command::{Command, Entry, FlowCommand, LeaseCommand};
+use crate::command::{Command, Entry, FlowCommand, LeaseCommand, ResourceCommand};
 use crate::storage::snapshot::{FlowRecord, Record, WorkflowRecord};
 use forager::ForagerRecordV4;
+pub(super) use instance::InstanceV4;
+use instance::ObservedV4;
 pub(super) use node::NodeOptionsV4;
 
 frozen! { struct EntryV4 for Entry { epoch: u64, wall: u64, elapsed: u64, commands: Vec<CommandV4> } }
@@ -20,6 +23,7 @@ stored_enum! {
         V3(CommandV3),
         Flow(Box<FlowCommandV4>),
         SetSecrets { forager: u32, incarnation: u64, secrets: SecretNames },
+        Resources(Box<ResourceCommandV4>),
     }
 }
 
@@ -28,6 +32,7 @@ impl Frozen<Command> for CommandV4 {
         CommandV3::fits(command)
             || matches!(command, Command::Flow(flow) if FlowCommandV4::fits(flow))
             || matches!(command, Command::Lease(LeaseCommand::SetSecrets { .. }))
+            || matches!(command, Command::Resources(it) if ResourceCommandV4::fits(it))
     }
 
     fn freeze(command: &Command) -> Self {
@@ -39,6 +44,11 @@ impl Frozen<Command> for CommandV4 {
         if let Command::Lease(LeaseCommand::SetSecrets { forager, incarnation, secrets }) = command {
             return Self::SetSecrets { forager: forager.0, incarnation: incarnation.0, secrets: secrets.clone() };
         }
+        if let Command::Resources(resources) = command
+            && ResourceCommandV4::fits(resources)
+        {
+            return Self::Resources(Frozen::freeze(resources));
+        }
         Self::V3(CommandV3::freeze(command))
     }
 
@@ -46,6 +56,7 @@ impl Frozen<Command> for CommandV4 {
         match self {
             Self::V3(older) => older.thaw(),
             Self::Flow(flow) => Command::Flow(flow.thaw()),
+            Self::Resources(resources) => Command::Resources(resources.thaw()),
             Self::SetSecrets { forager, incarnation, secrets } => Command::Lease(LeaseCommand::SetSecrets {
                 forager: forager.thaw(),
                 incarnation: incarnation.thaw(),
@@ -63,12 +74,19 @@ frozen! {
     except FlowCommand::Verdict { .. } | FlowCommand::StartChild { .. } | FlowCommand::Answer { .. }
 }
 
+frozen! {
+    enum ResourceCommandV4 for ResourceCommand { ReportUsage { forager: u32, usages: Vec<(AttemptIdV1, ObservedV4)> } }
+    except ResourceCommand::SetCapacity { .. } | ResourceCommand::Reserve(_)
+}
+
 // The records that no older version can express.
 stored_enum! {
     RecordV4 {
         Forager(Box<ForagerRecordV4>),
         Repeat { node: Option<u32>, count: u32 },
         Options(Vec<(u32, Box<NodeOptionsV4>)>),
+        Instances(Vec<InstanceV4>),
+        Expanded { node: u32, instances: Vec<InstanceV4> },
     }
 }
 
@@ -81,6 +99,9 @@ impl Frozen<Record> for RecordV4 {
             Record::Workflow(WorkflowRecord::Flow(FlowRecord::Options(nodes))) => {
                 nodes.iter().all(|(_, options)| NodeOptionsV4::fits(options))
             }
+            Record::Instances(instances) | Record::Workflow(WorkflowRecord::Expanded { node: _, instances }) => {
+                instances.iter().all(InstanceV4::fits)
+            }
             _ => false,
         }
     }
@@ -92,6 +113,10 @@ impl Frozen<Record> for RecordV4 {
                 Self::Repeat { node: Frozen::freeze(node), count: *count }
             }
             Record::Workflow(WorkflowRecord::Flow(FlowRecord::Options(nodes))) => Self::Options(Frozen::freeze(nodes)),
+            Record::Instances(instances) => Self::Instances(Frozen::freeze(instances)),
+            Record::Workflow(WorkflowRecord::Expanded { node, instances }) => {
+                Self::Expanded { node: node.0, instances: Frozen::freeze(instances) }
+            }
             older => unreachable!("{older:?} is not a record of format version 4"),
         }
     }
@@ -101,6 +126,10 @@ impl Frozen<Record> for RecordV4 {
             Self::Forager(forager) => Record::Forager(forager.thaw()),
             Self::Repeat { node, count } => Record::Workflow(WorkflowRecord::Repeat { node: node.thaw(), count }),
             Self::Options(nodes) => FlowRecord::Options(nodes.thaw()).into(),
+            Self::Instances(instances) => Record::Instances(instances.thaw()),
+            Self::Expanded { node, instances } => {
+                Record::Workflow(WorkflowRecord::Expanded { node: node.thaw(), instances: instances.thaw() })
+            }
         }
     }
 }

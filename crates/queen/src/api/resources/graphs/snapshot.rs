@@ -8,7 +8,7 @@ use antfarm_api::view;
 use antfarm_api::views::{CountsView, Graph, JsonText, MaskedResults, Node, OutputsView, Trouble};
 use antfarm_model::document::{arguments_as_written, command_as_written};
 use antfarm_model::{Dependency, ForagerNo, InstanceName, LogIndex, Name, NodeNo, SHELL_TOOL, failure_cause};
-use antfarm_scheduler::{GraphRecord, Instance, InstanceId, InstanceState, Pending, Stage, State};
+use antfarm_scheduler::{Ending, FailureKind, GraphRecord, Instance, InstanceId, InstanceState, Pending, Stage, State};
 
 use crate::api::Api;
 use crate::api::http::problem::Problem;
@@ -360,6 +360,7 @@ impl GraphSnapshot {
             reason,
             cause,
             forager: last.map(|attempt| self.forager(attempt.forager)),
+            not_started: last.is_some_and(|attempt| attempt.ending == Ending::Failed(FailureKind::NotStarted)),
         })
     }
 

@@ -4,7 +4,7 @@ use antfarm_api::requests::NoQuery;
 use antfarm_api::views::{Attempt, AttemptList, DecidedView, OlderView};
 use antfarm_api::{AttemptState, view};
 use antfarm_model::failure_cause;
-use antfarm_scheduler::{AttemptId, AttemptTimes, ClosedAttempt, Decided, Ending, InstanceId};
+use antfarm_scheduler::{AttemptId, AttemptTimes, ClosedAttempt, Decided, Ending, Instance, InstanceId};
 use axum::Json;
 use axum::extract::Path;
 
@@ -34,7 +34,8 @@ pub(crate) async fn list(
         };
         older.endings().map(view).collect()
     });
-    let mut attempts: Vec<Attempt> = instance.closed.iter().map(|attempt| closed(&snapshot, attempt)).collect();
+    let mut attempts: Vec<Attempt> =
+        instance.closed.iter().map(|attempt| closed(&snapshot, instance, attempt)).collect();
     attempts.extend(api.open_attempts(&snapshot, id));
     attempts.sort_by_key(|view| view.fence);
     let outputs = snapshot.outputs(NodeRef { node: id.node, index: Some(id.index) });
@@ -45,7 +46,7 @@ pub(crate) async fn list(
     Ok(Json(view!(AttemptList { attempts, older: older.unwrap_or_default() })))
 }
 
-fn closed(snapshot: &GraphSnapshot, attempt: &ClosedAttempt) -> Attempt {
+fn closed(snapshot: &GraphSnapshot, instance: &Instance, attempt: &ClosedAttempt) -> Attempt {
     let AttemptTimes { assigned_at, started_at } = attempt.times;
     view!(Attempt {
         fence: attempt.fence.0,
@@ -59,6 +60,7 @@ fn closed(snapshot: &GraphSnapshot, attempt: &ClosedAttempt) -> Attempt {
         message: attempt.message.as_deref().map(str::to_owned),
         cause: attempt.message.as_deref().map(|message| failure_cause(&for_display(message))),
         decided: attempt.decided.as_deref().map(decided),
+        details: instance.observed(attempt.fence).and_then(|it| serde_json::from_str(it.details.as_deref()?).ok()),
     })
 }
 

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use super::files::OutputsV3;
-use super::resources::UsageV3;
+use super::resources::ObservedV3;
 use crate::state::{AttemptHistory, ClosedAttempt, Ending, Extras, History, Instance, OlderAttempts};
 use crate::storage::codec::frozen::{Frozen, frozen, unwrapped};
 use crate::storage::codec::v1::snapshot::{AttemptTimesV1, DecidedV1, InstanceStateV1, OpenAttemptV1};
@@ -18,7 +18,7 @@ frozen! {
     }
 }
 frozen! { struct HistoryV3 for History { attempts: AttemptHistoryV3, extras: Option<Box<ExtrasV3>> } }
-frozen! { struct ExtrasV3 for Extras { outputs: Option<Box<OutputsV3>>, usages: Vec<(u64, UsageV3)> } }
+frozen! { struct ExtrasV3 for Extras { outputs: Option<Box<OutputsV3>>, observed: Vec<(u64, ObservedV3)> } }
 
 frozen! {
     struct AttemptHistoryV3 for AttemptHistory {

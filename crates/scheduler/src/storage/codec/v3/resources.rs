@@ -3,7 +3,7 @@
 use antfarm_model::{Enforcement, Name, ResourceUsage, Resources};
 
 use crate::command::ResourceCommand;
-use crate::state::{ForagerCapacity, Reservation, Tool, UsageTotals};
+use crate::state::{ForagerCapacity, Observed, Reservation, Tool, UsageTotals};
 use crate::storage::codec::frozen::{Frozen, frozen};
 use crate::storage::codec::v1::values::{AttemptIdV1, InstanceIdV1, ManifestV1};
 use crate::storage::codec::v2::limits::ToolLimitsV2;
@@ -13,7 +13,7 @@ frozen! {
     enum ResourceCommandV3 for ResourceCommand {
         SetCapacity { forager: u32, incarnation: u64, capacity: Option<Box<CapacityV3>> },
         Reserve(all: Vec<ReservationV3>),
-        ReportUsage { forager: u32, usages: Vec<(AttemptIdV1, UsageV3)> },
+        ReportUsage { forager: u32, usages: Vec<(AttemptIdV1, ObservedV3)> },
     }
 }
 
@@ -67,4 +67,5 @@ frozen! {
 
 frozen! { struct CapacityV3 for ForagerCapacity { resources: ResourcesV3, enforcement: EnforcementV3 } }
 frozen! { enum EnforcementV3 for Enforcement { None, Watch, Cgroup } }
+frozen! { struct ObservedV3 for Observed { usage: UsageV3 } except details }
 frozen! { struct UsageV3 for ResourceUsage { cpu_ms: u64, run_ms: u64, peak_memory_bytes: u64, out_of_memory: bool } }

@@ -1,8 +1,8 @@
-//! The stored form of a node's options, with its secrets.
+//! The stored form of a node's options, with what it asks of its forager.
 
 use std::sync::Arc;
 
-use antfarm_model::{Action, Name, NodeOptions, SecretNames, SubGraph};
+use antfarm_model::{Action, LaunchOptions, Name, NodeOptions, SecretNames, SubGraph};
 
 use crate::storage::codec::frozen::{Frozen, frozen};
 use crate::storage::codec::v1::values::BackoffV1;
@@ -19,9 +19,11 @@ frozen! {
         action: Option<ActionV4>,
         resources: Option<Box<ResourcesV3>>,
         run: RunOptionsV3,
-        secrets: SecretNames,
+        launch: LaunchOptionsV4,
     }
 }
+
+frozen! { struct LaunchOptionsV4 for LaunchOptions { secrets: SecretNames } }
 
 frozen! { enum ActionV4 for Action { Approval(approval: ApprovalV3), Graph(graph: SubGraphV4) } }
 
@@ -31,6 +33,6 @@ frozen! {
         tools: Vec<Name>,
         imports: Vec<(Name, u32)>,
         uses_store: bool,
-        uses_secrets: bool,
+        has_launch_options: bool,
     }
 }

@@ -123,11 +123,11 @@ fn adding_a_queen_with_another_clusters_log_is_refused_whatever_its_version() {
 #[test]
 #[ignore = "needs the released binaries in ANTFARM_RELEASES"]
 fn each_release_reads_the_journal_of_a_forager_that_crashed_after_a_program_had_failed() {
-    let cluster = Cluster::spec().foragers(1).script("fail", "exit 3").start();
-    cluster.put_tool("fail", &json!({"cost_class": "io", "effects": "guarded", "retries": 0}).to_string());
+    let cluster = Cluster::spec().foragers(1).script("broken", "exit 3").start();
+    cluster.put_tool("broken", &json!({"cost_class": "io", "effects": "guarded", "retries": 0}).to_string());
     for release in RELEASES {
         let (failed, next) = (format!("failed-{}", release.level), format!("next-{}", release.level));
-        cluster.submit(&single(&failed, "fail", &json!({})));
+        cluster.submit(&single(&failed, "broken", &json!({})));
         let _ = cluster.antfarm(&["graph", "wait", &failed]).exits(1);
         cluster.forager(1).kill();
         cluster.forager(1).start_with(&release.binary());

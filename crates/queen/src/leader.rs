@@ -64,7 +64,6 @@ mod store_upkeep;
 mod sweeper;
 mod task;
 mod task_files;
-#[cfg(planted_bugs)]
 mod uncommitted;
 mod welcome;
 mod worker;

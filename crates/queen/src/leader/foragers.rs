@@ -460,7 +460,6 @@ impl Foragers {
         self.assign_latency.on_sent(&self.context, &assigned);
     }
 
-    #[cfg(planted_bugs)]
     pub(super) fn send_uncommitted(&mut self, commands: &[Command], in_flight: &InFlight) {
         super::uncommitted::send(&self.context, &self.sessions, in_flight, commands, &mut self.outbox);
     }

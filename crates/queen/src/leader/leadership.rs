@@ -352,7 +352,6 @@ impl Leadership {
         let entry = Entry { epoch: *epoch, wall: now.wall, elapsed: now.elapsed, commands };
         match shared.replica.propose(&entry).await {
             Ok(pending) => {
-                #[cfg(planted_bugs)]
                 self.foragers.send_uncommitted(&entry.commands, self.planner.in_flight());
                 self.proposals.track(number, items, clock.monotonic(), pending);
             }

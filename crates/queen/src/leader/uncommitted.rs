@@ -27,7 +27,7 @@ pub(super) fn send(
             let Command::Assign { forager, incarnation, instances } = command else { continue };
             let Some(session) = sessions.of(*forager) else { continue };
             for instance in instances.iter() {
-                if let Ok(Some(assign)) = builder.build(*incarnation, AttemptId { instance, fence }) {
+                if let Ok(Some(assign)) = builder.build(*incarnation, AttemptId { instance, fence }, None) {
                     outbox.push(session.id, assign);
                 }
             }

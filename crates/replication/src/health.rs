@@ -77,8 +77,9 @@ pub struct Assessment {
     pub leader_change: Option<String>,
     /// Whether this member's data is bad, and a healthy majority would repair the member if it set that data aside.
     pub should_repair: bool,
-    /// Whether the leader will be replaced if its present flaws last.
-    pub expects_handover: bool,
+    /// Whether this member, if it leads, may be the reason for a forager's silence: it will be replaced if its present
+    /// flaws last, or its own network is broken.
+    pub may_be_at_fault: bool,
 }
 
 /// What one member can do.

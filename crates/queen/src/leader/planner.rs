@@ -125,8 +125,8 @@ impl Planner {
             let is_connected = |forager: &Forager| present.contains(&(forager.name.clone(), forager.process));
             // A predecessor's silence mark can have run out before a live forager has registered with this leader.
             let is_new = now.elapsed.since(liveness.since) < policy.heartbeat;
-            let expects_handover = LazyCell::new(|| context.shared.replica.health().assessment().expects_handover);
-            let may_be_alive = |no| *expects_handover || (is_new && state.forager(no).is_some_and(is_connected));
+            let may_be_at_fault = LazyCell::new(|| context.shared.replica.health().assessment().may_be_at_fault);
+            let may_be_alive = |no| *may_be_at_fault || (is_new && state.forager(no).is_some_and(is_connected));
             self.losses.filter(&mut commands, now.elapsed, policy.lease_ttl, may_be_alive);
             commands.extend(mark_silent(state, &self.in_flight, now, liveness, &policy, is_connected));
             (!commands.is_empty() || must_commit_clock(context, state, now))

@@ -65,6 +65,12 @@ impl Evidence {
         found.into_iter().filter_map(|(flaw, has)| has.then_some(flaw)).chain(own.data_flaws.iter().copied()).collect()
     }
 
+    /// Whether large messages or connections fail between a member and a majority. Such a member misses reports and
+    /// blames its peers for its own failed probes, so it may know of no better voter.
+    pub(super) fn has_broken_network(&self, member: MemberId) -> bool {
+        self.flaws(member).iter().any(|flaw| matches!(flaw, Flaw::Replication | Flaw::Api | Flaw::RaftPort))
+    }
+
     /// A log index at which a majority of the voters, and at least two, agree on a digest other than the member's.
     pub(super) fn divergence(&self, member: MemberId) -> Option<u64> {
         let own = self.report(member).filter(|_| !planted(Bug::DivergedQueenLeads))?;

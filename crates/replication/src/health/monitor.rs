@@ -183,8 +183,9 @@ impl Monitor {
         }
         let leader_change = status.leader.and_then(|leader| Some(evidence.report(leader)?.leads.clone()?.1));
         let should_repair = self.repairable_for >= REPAIR_AFTER;
-        let (members, expects_handover) = (members.collect(), self.judge.knows_better_voter());
-        state.assessment = Assessment { members, replacement, leader_change, should_repair, expects_handover };
+        let may_be_at_fault = self.judge.knows_better_voter() || evidence.has_broken_network(status.member);
+        let members = members.collect();
+        state.assessment = Assessment { members, replacement, leader_change, should_repair, may_be_at_fault };
     }
 
     /// Starts a transfer to the fittest successor. If the successor cannot receive the last entries, the transfer still

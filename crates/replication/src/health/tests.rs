@@ -66,6 +66,17 @@ fn a_flaw_of_the_leader_causes_one_election_and_one_of_a_follower_none() {
 }
 
 #[test]
+fn a_leader_that_is_cut_off_from_one_voter_and_loses_large_messages_to_the_other_suspects_itself() {
+    let (mut judge, mut evidence) = (Judge::default(), healthy(3));
+    evidence.reports.remove(&MemberId(3));
+    report(&mut evidence, 1).failing.extend([(Check::LargeMessage(MemberId(3)), LONG)]);
+    assert!(!evidence.has_broken_network(MemberId(1)), "one dead follower is no reason to delay a loss");
+    inflict(&mut evidence, 1, Flaw::Replication);
+    judge.tick(&evidence, Some((1, MemberId(1))));
+    assert!(!judge.knows_better_voter() && evidence.has_broken_network(MemberId(1)));
+}
+
+#[test]
 fn a_leader_without_files_reports_its_replacement_although_it_learns_of_no_successor() {
     let (mut judge, mut evidence) = (Judge::default(), healthy(3));
     inflict(&mut evidence, 1, Flaw::LostFiles);

@@ -27,7 +27,7 @@ use super::plan::Plan;
 use super::report::Report;
 use super::run::Operators;
 use super::verdict::{Verdict, judge};
-use super::{budget, closing, workflows};
+use super::{budget, closing, upgrade, workflows};
 use crate::history::{Call, Restored, What, WorkflowEvent};
 use crate::random::Random;
 pub(super) use backups::Backups;
@@ -80,9 +80,10 @@ pub(super) async fn run_disasters(
     plan: &Plan,
     mut operators: Operators,
     backups: &Backups,
+    upgrade: &upgrade::Operator,
 ) -> anyhow::Result<(Harness, Operators)> {
     let (random, records) = (Random::new(plan.seed ^ 0xbac4), harness.collector.writer("restorer"));
-    let mut restorer = Restorer { harness: harness.clone(), plan, backups, random, records, cluster: 0 };
+    let mut restorer = Restorer { harness: harness.clone(), plan, backups, upgrade, random, records, cluster: 0 };
     let disasters = restorer.draw_disasters();
     for (position, kind) in disasters.iter().enumerate() {
         if position == 0 && plan.sets_clocks_of_queens() {
@@ -101,6 +102,7 @@ struct Restorer<'a> {
     harness: Harness,
     plan: &'a Plan,
     backups: &'a Backups,
+    upgrade: &'a upgrade::Operator,
     random: Random,
     records: RecordWriter,
     /// The number of the current cluster, from 0.
@@ -130,6 +132,7 @@ impl Restorer<'_> {
 
     async fn replace_cluster(&mut self, kind: Feature) -> anyhow::Result<Operators> {
         self.await_catch_up().await?;
+        self.upgrade.check_acknowledged(&self.harness)?;
         schedules::apply(&self.harness, self.plan, &mut self.records).await?;
         let payrolls = self.submit_payrolls().await;
         self.backups.take(&self.harness, self.cluster).await?;

@@ -171,7 +171,7 @@ async fn run_phases(harness: &Harness, plan: &Plan, exited: mpsc::UnboundedRecei
     sleep(LOAD_PHASE).await;
     mark_changes(harness, plan);
     let (harness, operators) = if is_serving {
-        restores::run_disasters(harness, plan, operators, &backups).await?
+        restores::run_disasters(harness, plan, operators, &backups, &operator).await?
     } else {
         (harness.clone(), operators)
     };

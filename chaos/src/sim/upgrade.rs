@@ -37,7 +37,7 @@ pub(super) fn install_old_builds(harness: &Harness, plan: &Plan) {
 }
 
 pub(super) struct Operator {
-    /// The highest feature level that the cluster has acknowledged.
+    /// The highest feature level that the current cluster has acknowledged, or was restored at.
     acknowledged: Arc<AtomicU16>,
 }
 
@@ -51,6 +51,22 @@ impl Operator {
             harness.clients.spawn(Box::pin(operate(harness.clone(), acknowledged.clone(), Random::new(plan.seed))));
         }
         Ok(Self { acknowledged })
+    }
+
+    /// Checks that an acknowledged feature level has survived. Call it before a cluster that has caught up is
+    /// destroyed.
+    pub(super) fn check_acknowledged(&self, harness: &Harness) -> anyhow::Result<()> {
+        let acknowledged = self.acknowledged.load(Ordering::Relaxed);
+        ensure!(applied_level(harness).0 >= acknowledged, "the acknowledged level {acknowledged} was lost");
+        Ok(())
+    }
+
+    /// Checks the level of a cluster that was rebuilt from data at level `source`. An upgrade after a backup is lost,
+    /// like every other later write.
+    pub(super) fn check_restored(&self, source: FeatureLevel, restored: FeatureLevel) -> anyhow::Result<()> {
+        ensure!(restored == source.max(FeatureLevel::V3), "data at level {source} was restored at level {restored}");
+        self.acknowledged.store(restored.0, Ordering::Relaxed);
+        Ok(())
     }
 
     /// Checks that an acknowledged feature level has survived and that an upgrade succeeds. Call it after all queens

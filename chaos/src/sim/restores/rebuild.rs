@@ -57,6 +57,7 @@ impl Restorer<'_> {
         let load = || backup.as_ref().map_or_else(|| queens[0].read_data(), super::backups::Backup::load);
         let (before, lease) = (load()?, Span(self.plan.settings.longest_lease_ms()));
         let after = queens[0].restore(load()?, lease, &self.harness.env).await?;
+        self.upgrade.check_restored(before.feature_level(), after.feature_level())?;
         for queen in &queens[1..] {
             queen.wipe_data()?;
             if restores_all {

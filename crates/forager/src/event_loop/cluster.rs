@@ -132,7 +132,7 @@ impl Cluster {
 
     /// Checks a message's epoch and incarnation, and returns whether to handle it. A higher epoch is persisted first.
     pub(super) fn check_message(&mut self, session: SessionNo, message: &ToForager) -> Result<bool, StorageError> {
-        if !self.sessions.is_open(session) {
+        if !self.sessions.record_answer(session) {
             return Ok(false);
         }
         if let Some(epoch) = message.epoch() {
@@ -245,7 +245,7 @@ impl Cluster {
         let now = self.env.monotonic();
         if self.heartbeat_due_in(now).is_zero() {
             self.last_heartbeat_at = now;
-            for session in self.sessions.welcomed_sessions() {
+            for session in self.sessions.answered_sessions() {
                 self.send_heartbeat(session, table);
             }
         }

@@ -36,6 +36,8 @@ struct Session {
     cluster: ClusterIdentity,
     outgoing: Outgoing,
     outbox: Vec<ToQueen>,
+    /// Whether the queen has sent anything. A leader's welcome comes later, once it has registered the forager.
+    has_answered: bool,
     /// The queen's id, known after its welcome.
     member: Option<MemberId>,
     /// The send time of the oldest hello that no leader has answered, on the boot-time clock.
@@ -70,6 +72,7 @@ impl Sessions {
             cluster,
             outgoing,
             outbox: Vec::new(),
+            has_answered: false,
             member: None,
             hello_sent_at: None,
             state_sent_in: None,
@@ -95,8 +98,9 @@ impl Sessions {
         }
     }
 
-    pub(super) fn is_open(&self, session: SessionNo) -> bool {
-        self.open.contains_key(&session)
+    /// Records that the queen has sent a message. Returns whether the session is still open.
+    pub(super) fn record_answer(&mut self, session: SessionNo) -> bool {
+        self.open.get_mut(&session).map(|session| session.has_answered = true).is_some()
     }
 
     pub(super) fn len(&self) -> usize {
@@ -190,9 +194,9 @@ impl Sessions {
         self.connectors.learn(members, by_leader);
     }
 
-    /// The sessions whose queen has sent a welcome.
-    pub(super) fn welcomed_sessions(&self) -> Vec<SessionNo> {
-        self.open.iter().filter(|(_, session)| session.member.is_some()).map(|(no, _)| *no).collect()
+    /// The sessions that get heartbeats. From a queen's first message on, only they reveal a dead connection.
+    pub(super) fn answered_sessions(&self) -> Vec<SessionNo> {
+        self.open.iter().filter(|(_, session)| session.has_answered).map(|(no, _)| *no).collect()
     }
 
     /// Records that a heartbeat is being sent, and returns its sequence number.

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use antfarm_model::{Epoch, MemberId};
-use antfarm_protocol::{MemberAddress, Refused, Welcome};
+use antfarm_protocol::{ClusterLimits, Extension, MemberAddress, Refused, Welcome};
 use tokio::time::{Instant, timeout};
 
 use crate::queen::{Fixture, Queen, start, wait_for_status};
@@ -50,6 +50,20 @@ async fn a_connection_whose_hello_is_unanswered_is_replaced() {
     let _forager = start(fixture.config(&[&queen])).await;
     let mut unanswered = queen.session().await;
     unanswered.hello().await;
+    tokio::select! {
+        () = unanswered.wait_closed() => panic!("the session was given up before a replacement was tried"),
+        _ = queen.accept() => {}
+    }
+}
+
+#[tokio::test]
+async fn a_connection_is_replaced_if_the_leader_stops_responding_between_its_limits_and_its_welcome() {
+    let (fixture, mut queen) = (Fixture::new(), Queen::new(1).await);
+    let _forager = start(fixture.config(&[&queen])).await;
+    let mut unanswered = queen.session().await;
+    unanswered.hello().await;
+    unanswered.send_extension(Extension::Limits(ClusterLimits { epoch: Epoch(3), result_bytes: 1_024 })).await;
+    unanswered.expect_silence().await;
     tokio::select! {
         () = unanswered.wait_closed() => panic!("the session was given up before a replacement was tried"),
         _ = queen.accept() => {}

@@ -121,6 +121,11 @@ impl Step {
         matches!(self.flow.action, Some(Action::Approval { .. }))
     }
 
+    /// Whether the node is an approval, or has one in its sub-graph.
+    pub(crate) fn asks(&self) -> bool {
+        self.is_approval() || matches!(&self.flow.action, Some(Action::Graph(it)) if it.steps.iter().any(Self::asks))
+    }
+
     /// The index of this node's instance that is, or contains, the instance `index` of `node`.
     pub(crate) fn index_around(&self, node: &str, index: u32) -> Option<u32> {
         match node.strip_prefix(&self.id)? {

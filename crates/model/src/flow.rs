@@ -138,6 +138,12 @@ impl NodeOptions {
         if let Some(Action::Approval(approval)) = &self.action { Some(approval) } else { None }
     }
 
+    /// Whether the node is an approval, or a sub-graph with the key `approval` at any depth. The document is not
+    /// parsed, so a node or an argument of that name counts too.
+    pub fn may_ask(&self) -> bool {
+        self.approval().is_some() || self.sub_graph().is_some_and(|graph| graph.document.contains(r#""approval":"#))
+    }
+
     /// Whether the node has an `if` that reads `item`.
     pub fn filters_items(&self) -> bool {
         self.condition.as_ref().is_some_and(|condition| condition.uses_item)

@@ -137,8 +137,8 @@ impl View<'_> {
         });
         wanted
             .map(|of| match of.index {
-                // This dependency succeeded in the previous cluster, but its own dependencies have not finished in this
-                // one. Naming only the dependency would suggest that it has not succeeded.
+                // This dependency succeeded before a restore or a retry, but its own dependencies have not finished
+                // since. Naming only the dependency would suggest that it has not succeeded.
                 _ if self.graph.unreleased_count(of.node) > 0 => {
                     format!("everything before {}", self.graph.shape().node(of.node).map_or("", |node| node.id))
                 }

@@ -72,6 +72,8 @@ pub enum Rule {
     Secrets,
     /// The state holds what foragers observe about programs beyond their usage.
     AttemptDetails,
+    /// In a graph retry, no node overtakes an earlier one that runs again, and approvals after such a node ask again.
+    RetryGuards,
 }
 
 impl Rule {
@@ -104,7 +106,9 @@ impl Rule {
             | Self::DrillHistory
             | Self::Resources
             | Self::Files => FeatureLevel::V3,
-            Self::WorkQuarantines | Self::MemoryBudget | Self::Secrets | Self::AttemptDetails => FeatureLevel::V4,
+            Self::WorkQuarantines | Self::MemoryBudget | Self::Secrets | Self::AttemptDetails | Self::RetryGuards => {
+                FeatureLevel::V4
+            }
         }
     }
 

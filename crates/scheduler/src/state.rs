@@ -83,7 +83,7 @@ pub use resources::{ForagerCapacity, Observed, Reservation, UsageTotals};
 pub(crate) use restore::{Activated, Restore, RestoredGraph, RestoredRecord};
 pub use restore::{Predecessor, RestorePause, RestorePlan};
 pub(crate) use result_index::ResultIndex;
-pub(crate) use retry::{RetryPlan, Scope};
+pub(crate) use retry::{PlannedNode, RetryPlan, Scope};
 pub use schedule::{
     Advance, Run, RunKind, RunOutcome, RunRecord, RunTotals, ScheduleEvent, ScheduleRecord, SkipReason, Times,
 };

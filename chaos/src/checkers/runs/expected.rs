@@ -128,13 +128,16 @@ impl Run<'_> {
         self.is_requested(step) || self.dependencies(step).any(had_expired)
     }
 
-    /// Whether a retry may repeat the node because a `when` is evaluated again.
+    /// Whether a retry may repeat the node because a `when` is evaluated again, an approval asks again, or the node
+    /// uses the result of one that is repeated.
     pub(in crate::checkers) fn is_reevaluated(&self, step: &Step) -> bool {
         let was_done = |node: &&str| {
             let mut instances = self.previous.into_iter().flat_map(|previous| previous.instances_of(node));
             self.spec.step(node).is_some_and(|before| instances.all(|one| before.is_done(one)))
         };
-        (self.spec.is_handler(step) && !self.spec.ancestors(step).iter().all(was_done))
+        let input = step.input.as_ref().and_then(|input| self.spec.step(input));
+        ((self.spec.is_handler(step) || step.asks()) && !self.spec.ancestors(step).iter().all(was_done))
+            || input.is_some_and(|input| self.is_reevaluated(input))
             || self.parent.is_some_and(|parent| parent.run.is_reevaluated(parent.step))
     }
 

@@ -8,10 +8,12 @@ use antfarm_planted::{Bug, planted};
 
 use super::{Answer, Step};
 use crate::command::{Event, Refusal, Retry};
+use crate::levels::Rule;
 use crate::machine::State;
 use crate::state::{
     Anchor, Checkpoint, Child, ChildProgress, ConditionState, Gate, GraphPhase, GraphRecord, GraphState, Instance,
-    InstanceId, InstanceState, Instances, NodeProgress, Reply, ResultIndex, RetryPlan, Scope, Stage, Task,
+    InstanceId, InstanceState, Instances, NodeProgress, PlannedNode, Reply, ResultIndex, RetryPlan, Scope, Stage,
+    Successor, Task,
 };
 
 /// Maximum number of irrevocable nodes that a refusal lists.
@@ -37,7 +39,7 @@ impl Step<'_> {
             return Err(Refusal::AttemptsStopping);
         }
         self.check_overlap(retry.graph)?;
-        let plan = record.retry_plan(retry.from);
+        let plan = record.retry_plan(retry.from, self.state.feature_level());
         if !retry.repeat_irrevocable {
             self.state.check_no_repeats(record, &plan.nodes)?;
         }
@@ -49,10 +51,20 @@ impl Step<'_> {
     /// Resets the planned instances without emitting an event for each. Watchers re-read the graph after the single
     /// graph event.
     fn restart(&mut self, graph: GraphNo, plan: &RetryPlan) {
+        let (obeys_guards, is_restored) = (self.state.follows(Rule::RetryGuards), self.is_restored(graph));
         let State { core, index, garbage, .. } = &mut *self.state;
         let Some(record) = core.graphs.get_mut(&graph).map(Arc::make_mut) else { return };
-        for &(node, scope) in &plan.nodes {
+        for &PlannedNode { node, scope, is_held } in &plan.nodes {
+            // Each retry decides anew what is held, except for successes that were taken over after a restore.
+            let ends_hold =
+                scope == Scope::All || (obeys_guards && !(is_restored && record.shape.is_irrevocable(node)));
+            if let Some(restored) = record.restored.as_mut().filter(|_| ends_hold) {
+                restored.unreleased.remove(&node);
+            }
             let unsettled = reset_instances(record, node, scope);
+            if is_held {
+                hold(record, node);
+            }
             reset_progress(record, node, unsettled);
         }
         plan.discarded.iter().for_each(|child| discard_child(record, *child));
@@ -82,16 +94,16 @@ impl Step<'_> {
 
 impl State {
     /// Refuses a retry plan that resets an irrevocable instance which may already have taken effect.
-    fn check_no_repeats(&self, record: &GraphRecord, plan: &[(NodeNo, Scope)]) -> Result<(), Refusal> {
+    fn check_no_repeats(&self, record: &GraphRecord, plan: &[PlannedNode]) -> Result<(), Refusal> {
         // In a restored graph, any irrevocable instance may have run: the previous cluster may have retried the graph
         // after the backup.
         let is_restored = self.restore_base().is_some_and(|base| record.no.0 < base);
-        let is_repeated = |&&(node, scope): &&(NodeNo, Scope)| {
+        let is_repeated = |&&PlannedNode { node, scope, .. }: &&PlannedNode| {
             record.shape.is_irrevocable(node)
                 && (record.distinct_instances(node))
                     .any(|one| (scope == Scope::All || !one.is_done()) && (is_restored || one.may_have_taken_effect()))
         };
-        let mut nodes: Vec<NodeNo> = plan.iter().filter(is_repeated).map(|(node, _)| *node).collect();
+        let mut nodes: Vec<NodeNo> = plan.iter().filter(is_repeated).map(|planned| planned.node).collect();
         if nodes.is_empty() {
             return Ok(());
         }
@@ -113,9 +125,6 @@ fn reset_instances(record: &mut GraphRecord, node: NodeNo, scope: Scope) -> u32 
                 record.answers.remove(&(node, index));
             }
         }
-    }
-    if let Some(restored) = record.restored.as_mut().filter(|_| scope == Scope::All) {
-        restored.unreleased.remove(&node);
     }
     if scope == Scope::All
         && let Some(expanded) = record.expanded.get(&node).cloned()
@@ -150,6 +159,16 @@ fn reset_instances(record: &mut GraphRecord, node: NodeNo, scope: Scope) -> u32 
         });
     }
     reset
+}
+
+/// Makes the successors of a node's kept instances wait until the node could start again. One unreleased instance is
+/// enough for those that wait for the whole node, so the cost does not grow with an array.
+fn hold(record: &mut GraphRecord, node: NodeNo) {
+    let awaited = record.shape.successors(node).iter().filter_map(Successor::awaited_index).chain([0]);
+    let kept: Vec<u32> = awaited.filter(|index| record.instance(node, *index).is_some_and(Instance::is_done)).collect();
+    if !kept.is_empty() {
+        record.restored_mut().withhold(node, kept);
+    }
 }
 
 /// Recomputes a node's dependency counts. Its dependencies must have been reset already.

@@ -76,6 +76,10 @@ impl View<'_> {
                 let id = InstanceId { graph: self.id.graph, node: of.node, index };
                 let instance = self.graph.instance(of.node, index)?;
                 match instance.state {
+                    // A kept instance passes on what skipped its node.
+                    _ if self.graph.is_unreleased(of.node, index) => {
+                        skipped.get_or_insert((id, InstanceState::Skipped));
+                    }
                     _ if instance.is_done() || (is_filter && instance.stage == Stage::Filtered) => {}
                     InstanceState::Expired if continues && !needs_result => {}
                     ended @ (InstanceState::Failed | InstanceState::Expired) => return Some((id, ended)),

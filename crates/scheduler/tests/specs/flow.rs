@@ -6,6 +6,8 @@ mod cleanup;
 mod conditions;
 mod optional;
 mod retries;
+mod retry_guards;
+mod retry_model;
 mod sub_graphs;
 
 use antfarm_model::{FeatureLevel, Span};

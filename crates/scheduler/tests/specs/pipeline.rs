@@ -50,14 +50,20 @@ impl Pipeline {
 
     /// Applies the leader's decisions, then continues from a snapshot. Returns whether anything was due.
     pub(crate) fn step(&mut self) -> bool {
+        let is_due = self.apply_decisions();
+        let snapshot = self.cluster.state.snapshot();
+        self.cluster.state = State::load(snapshot.records().map(Ok::<_, LoadError>)).expect("a snapshot loads");
+        assert_eq!(self.cluster.state.snapshot().digest(), snapshot.digest());
+        is_due
+    }
+
+    /// Like [`Pipeline::step`], without the snapshot.
+    pub(crate) fn apply_decisions(&mut self) -> bool {
         self.cluster.heartbeat_all();
         let mut commands = self.cluster.decisions(&InFlight::default());
         commands.extend(self.evaluations());
         let is_due = !commands.is_empty() || self.cluster.state.is_due(self.cluster.now.wall, self.cluster.now.elapsed);
         self.cluster.apply(commands);
-        let snapshot = self.cluster.state.snapshot();
-        self.cluster.state = State::load(snapshot.records().map(Ok::<_, LoadError>)).expect("a snapshot loads");
-        assert_eq!(self.cluster.state.snapshot().digest(), snapshot.digest());
         is_due
     }
 

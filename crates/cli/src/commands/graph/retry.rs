@@ -21,9 +21,8 @@ const PAUSE: Duration = Duration::from_millis(200);
 /// Run a finished graph again, keeping what succeeded
 ///
 /// Reruns the nodes that failed or expired without being optional, and those that were cancelled or skipped, with all
-/// their retries. They keep their
-/// idempotency keys and get higher fencing tokens. Nodes with `when: failure` or `when: always` run again if something
-/// before them does.
+/// their retries. They keep their idempotency keys and get higher fencing tokens. Nodes with `when` run again, and
+/// approvals ask again, if something before them runs again.
 ///
 /// Relative deadlines count from the retry. Absolute deadlines that have passed no longer apply.
 ///

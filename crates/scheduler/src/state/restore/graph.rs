@@ -13,13 +13,14 @@ use crate::state::shape::Scheduled;
 /// Maximum number of instance indexes or nodes in one snapshot record.
 const PER_RECORD: usize = 65_536;
 
-/// The extra state of a graph from before a restore. Exists only from feature level 3 on.
+/// The extra state of a graph from before a restore, which exists from feature level 3 on. A retried graph uses
+/// `unreleased` too.
 #[derive(Debug, Clone, PartialEq, Default)]
 pub(crate) struct RestoredGraph {
     /// Why the graph is paused; `None` once it is resumed.
     pub(crate) pause: Option<RestorePause>,
-    /// The instances that were reported or decided as succeeded while their node still waited for a dependency or
-    /// `not_before`. Their successors are released once that wait ends.
+    /// The instances that have a result while their node still waits for a dependency or `not_before`, because of a
+    /// report, a decision or a retry that kept them. Their successors are released once that wait ends.
     pub(crate) unreleased: SharedMap<NodeNo, SharedMap<u32, ()>>,
     /// For each irrevocable `for_each` node whose list was computed after a restore, and each irrevocable node of a child
     /// that started after one, the fence of that log entry.

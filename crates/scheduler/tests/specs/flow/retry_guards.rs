@@ -48,10 +48,8 @@ fn an_approval_asks_again_after_the_new_plan_and_the_steps_around_it_are_not_rep
         expect![[r#"
             waits_for: it waits for everything before deposit
               → it becomes ready when its dependencies have succeeded
-        "#]#"
-            waits_for: it waits for everything before deposit
-              → it becomes ready when its dependencies have succeeded
-        "#]].assert_eq(&p.explain("send"));
+        "#]]
+        .assert_eq(&p.explain("send"));
         assert_eq!(p.approve("go").running(), ["send [10,9000]"]);
     });
 }
@@ -66,10 +64,8 @@ fn a_rejection_skips_the_steps_behind_a_kept_one_and_the_next_retry_asks_again()
         expect![[r#"
             skipped: go failed, and this node depends on it
               → `antfarm graph retry g` runs it again and keeps what succeeded
-        "#]#"
-            skipped: go failed, and this node depends on it
-              → `antfarm graph retry g` runs it again and keeps what succeeded
-        "#]].assert_eq(&p.explain("send"));
+        "#]]
+        .assert_eq(&p.explain("send"));
         assert!(p.retry(None).asks("go") && p.running().is_empty());
         assert_eq!(p.approve("go").running(), ["send [10,9000]"]);
     });

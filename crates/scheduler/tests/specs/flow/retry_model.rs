@@ -136,7 +136,7 @@ fn expected(graph: &[Node], run: u32, before: &[End], from: Option<usize>) -> Ve
             kept @ End::Succeeded(_) if !is_discarded => kept,
             _ if !may_start => End::Skipped,
             _ if node.fails_in.contains(&run) => End::Failed,
-            _ => End::Succeeded(run),
+            End::Succeeded(_) | End::Failed | End::Skipped => End::Succeeded(run),
         };
         ends.push(end);
         passes.push(may_start && matches!(end, End::Succeeded(_)));
@@ -229,7 +229,7 @@ fn all_graphs_of_two_nodes_after_a_changing_result_follow_the_model() {
 }
 
 #[test]
-#[ignore = "takes minutes"]
+#[ignore = "long: takes minutes"]
 fn long_check_all_graphs_of_three_nodes_follow_the_model() {
     compare_all((0..3).fold(vec![Vec::new()], |graphs, _| extended(graphs, 0, &[&[], &[1], &[2]])));
     compare_all(graphs_after_a_changing_result(3));

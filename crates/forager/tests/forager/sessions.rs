@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use antfarm_model::{Epoch, MemberId};
+use antfarm_protocol::headers::LEVEL;
 use antfarm_protocol::{ClusterLimits, Extension, MemberAddress, Refused, Welcome};
 use tokio::time::{Instant, timeout};
 
@@ -59,6 +60,7 @@ async fn a_connection_whose_hello_is_unanswered_is_replaced() {
 #[tokio::test]
 async fn a_connection_is_replaced_if_the_leader_stops_responding_between_its_limits_and_its_welcome() {
     let (fixture, mut queen) = (Fixture::new(), Queen::new(1).await);
+    queen.headers.push((LEVEL, "3"));
     let _forager = start(fixture.config(&[&queen])).await;
     let mut unanswered = queen.session().await;
     unanswered.hello().await;

@@ -20,4 +20,4 @@ nodes:
     graph: sample.yaml
     args: {name: {$item: ""}, source: {$param: source}}
     inputs: reference
-  report: {run: cat each/*/*.count, inputs: each, output: lines}
+  report: {run: cat $(ls -dv each/*/*.count), inputs: each, output: lines}

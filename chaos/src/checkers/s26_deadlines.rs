@@ -135,7 +135,7 @@ fn relative_deadlines_hold(evidence: &Evidence) -> Result<(), Violation> {
             let is_bound = |node: &str| {
                 node == step.id
                     || (is_within(node, &step.id)
-                        && workflow.step(node).is_some_and(|it| matches!(it.when, When::Success | When::NoneFailed)))
+                        && workflow.step(node).is_some_and(|it| it.when == When::Success || it.when.is_join()))
             };
             let starts = starts.iter().filter(|line| line.node.starts_with(child));
             let mut starts = starts.filter(|line| workflow.run_at(line.fence) == position).peekable();

@@ -10,7 +10,7 @@ pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
     check_each(evidence, "S31 conditions", |run| {
         run.spec.steps.iter().try_for_each(|step| match step.when {
             When::Success => check_dependencies(run, step),
-            When::Failure | When::Always | When::NoneFailed => {
+            When::Failure | When::Always | When::NoneFailed | When::AnySucceeded => {
                 check_order(evidence, run, step).and_then(|()| check_trigger(run, step))
             }
         })
@@ -70,7 +70,8 @@ fn check_trigger(run: &Run<'_>, step: &Step) -> anyhow::Result<()> {
     let (id, end) = (&step.id, run.end);
     let is_due = match step.when {
         When::Failure => run.follows_failure(step),
-        When::NoneFailed => run.follows_failure(step).map(|follows| !follows),
+        When::AnySucceeded if run.lacks_success(step) => Some(false),
+        When::NoneFailed | When::AnySucceeded => run.follows_failure(step).map(|follows| !follows),
         When::Always | When::Success => Some(true),
     };
     ensure!(is_due != Some(false) || run.starts(id).next().is_none(), "{id} ran, but its `when` does not hold");
@@ -81,7 +82,7 @@ fn check_trigger(run: &Run<'_>, step: &Step) -> anyhow::Result<()> {
             None => &["succeeded", "failed", "skipped"],
         };
         let state = instance.state.as_str();
-        let is_overdue = step.when == When::NoneFailed && state == "expired"; // S26 checks that it has a deadline
+        let is_overdue = step.when.is_join() && state == "expired"; // S26 checks that it has a deadline
         ensure!(is_overdue || expected.contains(&state), "{id} is {state}, not one of {expected:?}");
     }
     for (_, args) in run.arguments(step).filter(|_| step.when == When::Failure) {

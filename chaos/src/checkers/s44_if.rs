@@ -4,11 +4,11 @@ use anyhow::ensure;
 
 use super::Violation;
 use super::runs::{Run, check_each};
-use crate::history::{Evidence, InstanceEnd, Step, When};
+use crate::history::{Evidence, InstanceEnd, Step};
 
 pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
     check_each(evidence, "S44 if", |run| {
-        let is_conditional = |step: &Step| step.flow.condition.is_some() || step.when == When::NoneFailed;
+        let is_conditional = |step: &Step| step.flow.condition.is_some() || step.when.is_join();
         for step in run.spec.steps.iter().filter(|step| run.spec.is_or_follows(step, is_conditional)) {
             run.check_not_dropped(step)?;
         }

@@ -56,6 +56,13 @@ pub(crate) enum When {
     Failure,
     Always,
     NoneFailed,
+    AnySucceeded,
+}
+
+impl When {
+    pub(crate) fn is_join(self) -> bool {
+        matches!(self, Self::NoneFailed | Self::AnySucceeded)
+    }
 }
 
 /// The list of a `for_each` node. Each instance gets its item as `args.item`.

@@ -34,6 +34,7 @@ pub(super) fn start(harness: &Harness, plan: &Plan) {
             token,
             has_limits: is_first && plan.limited.is_some(),
             has_resources: plan.has(Feature::Resources),
+            has_level_4: plan.old_queens == 0,
         };
         let context = SimulatedContext::new(harness, format!("operator-{number}"));
         let operator = WorkflowOperator::new(context, random.next()).with_flows(setup);

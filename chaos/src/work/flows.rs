@@ -14,6 +14,7 @@ pub(crate) struct FlowSetup {
     pub(crate) token: Option<&'static str>,
     pub(crate) has_limits: bool,
     pub(crate) has_resources: bool,
+    pub(crate) has_level_4: bool,
 }
 
 pub(super) fn flow(id: String, setup: FlowSetup, random: &mut Random) -> Workflow {
@@ -37,8 +38,26 @@ pub(super) fn flow(id: String, setup: FlowSetup, random: &mut Random) -> Workflo
             _ => {}
         }
     }
+    if setup.has_level_4 {
+        // A generator of its own keeps the other draws of recorded seeds.
+        vary_joins(&mut workflow, &mut Random::with_name(random.clone().next(), "joins"));
+    }
     let max_parallel = has_limits.then(|| choose(&[2, 3], random));
     Workflow { id, flow: Some(GraphFlow { cleans_up: random.percent(50), max_parallel }), ..workflow }
+}
+
+/// Gives half of the joins `when: any_succeeded`, and some of those the start of their branch as a second dependency.
+fn vary_joins(workflow: &mut Workflow, random: &mut Random) {
+    for step in &mut workflow.steps {
+        if step.when == When::NoneFailed && random.percent(50) {
+            step.when = When::AnySucceeded;
+            let start = if step.id == RESULT_NODE { "first" } else { "load" };
+            step.after.extend(random.percent(50).then(|| start.to_owned()));
+        }
+        if let Some(Action::Graph(inner)) = &mut step.flow.action {
+            vary_joins(inner, random);
+        }
+    }
 }
 
 struct Draw<'a> {

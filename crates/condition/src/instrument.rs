@@ -10,7 +10,7 @@ use crate::{SyntaxError, hooks};
 
 /// The maximum depth of the tree, with macros expanded and hooks added.
 /// Without optimization, the interpreter takes over 32 KiB of stack per level.
-const MAX_DEPTH: u64 = 32;
+pub(crate) const MAX_DEPTH: u64 = 32;
 
 /// The fixed cost of an operator, a function or a hook.
 const CALL_STEPS: u64 = 3;

@@ -18,6 +18,7 @@ mod meter;
 mod names;
 mod path;
 mod pattern;
+mod review;
 #[cfg(test)]
 mod tests;
 mod tokens;
@@ -31,6 +32,7 @@ pub use bound::Bound;
 pub use error::{EvaluationError, SyntaxError};
 use path::Path;
 use pattern::Patterns;
+pub use review::{Comparison, Review, Type};
 
 /// The maximum length of a condition's text.
 pub const MAX_CONDITION_BYTES: usize = 4096;
@@ -55,6 +57,7 @@ pub struct Condition {
     patterns: Arc<Patterns>,
     results: Vec<String>,
     params: Vec<String>,
+    review: Review,
 }
 
 impl Condition {
@@ -63,9 +66,15 @@ impl Condition {
         let tokens = tokens::scan(text)?;
         let (paths, patterns) = names::check(text, &tokens)?;
         let mut expression = PrattParser::new().parse(text).map_err(|errors| SyntaxError::of_parser(text, &errors))?;
+        let review = Review::of(text, &tokens, &expression);
         let fixed_steps = instrument::add_hooks(&mut expression)?;
         let (results, params) = (path::names_in(RESULTS, &paths), path::names_in(PARAMS, &paths));
-        Ok(Self { expression, fixed_steps, paths, patterns: Arc::new(patterns), results, params })
+        Ok(Self { expression, fixed_steps, paths, patterns: Arc::new(patterns), results, params, review })
+    }
+
+    /// What may be wrong with it, although it is valid.
+    pub fn review(&self) -> &Review {
+        &self.review
     }
 
     /// The distinct nodes whose results it reads, in order of first use.

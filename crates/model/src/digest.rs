@@ -210,8 +210,18 @@ impl Encoder {
 
     /// Leaves out what follows from a condition's text or a sub-graph's document.
     fn options(&mut self, options: &NodeOptions) {
-        let NodeOptions { description, backoff, optional, none_failed, condition, action, resources, run, launch: _ } =
-            options;
+        let NodeOptions {
+            description,
+            backoff,
+            optional,
+            none_failed,
+            any_succeeded,
+            condition,
+            action,
+            resources,
+            run,
+            launch: _,
+        } = options;
         self.optional(description.as_deref(), Self::text);
         self.optional(*backoff, |encoder, backoff| {
             for number in [backoff.initial.0, backoff.factor_percent.into(), backoff.max.0] {
@@ -223,7 +233,7 @@ impl Encoder {
         self.optional(run.cost_class.map(crate::CostClass::as_str), Self::text);
         self.number(u64::from(run.persistent));
         self.number(u64::from(*optional));
-        self.number(u64::from(*none_failed));
+        self.number(u64::from(*none_failed) + u64::from(*any_succeeded));
         self.optional(condition.as_ref(), |encoder, condition| {
             encoder.text(&condition.text);
             encoder.texts(condition.params.iter().map(|(_, value)| &**value));

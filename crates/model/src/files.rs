@@ -1,7 +1,7 @@
 //! The files that travel with a graph: its bundle, and the inputs and outputs of its nodes.
 
 mod digest;
-mod glob;
+pub(crate) mod glob;
 mod path;
 mod warnings;
 

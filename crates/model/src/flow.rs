@@ -26,8 +26,11 @@ pub struct NodeOptions {
     pub backoff: Option<Backoff>,
     /// Whether the graph continues as if the result were `null` when the node fails or expires.
     pub optional: bool,
-    /// `when: none_failed`. The released [`When`](crate::When) cannot grow, so the node then has `When::Always`.
+    /// `when: none_failed` or `any_succeeded`. The released [`When`](crate::When) cannot grow, so the node then has
+    /// `When::Always`.
     pub none_failed: bool,
+    /// `when: any_succeeded`: in addition to `none_failed`, one of the node's dependencies must have succeeded.
+    pub any_succeeded: bool,
     /// The node's `if`.
     pub condition: Option<NodeCondition>,
     /// What the node does instead of calling a tool.
@@ -94,9 +97,9 @@ pub struct SubGraph {
     pub imports: Vec<(Name, NodeNo)>,
     /// Whether any of its nodes has `inputs` or `outputs`, at any depth. An empty list counts.
     pub uses_store: bool,
-    /// Whether its document has a field of [`LaunchOptions`], at any depth. An empty list counts, because an older leader could
-    /// not compile it.
-    pub has_launch_options: bool,
+    /// Whether its document has a field or a value of feature level 4, at any depth. An empty list counts, because an
+    /// older leader could not compile it.
+    pub needs_level_4: bool,
 }
 
 impl SubGraph {
@@ -189,10 +192,12 @@ impl GraphDefinition {
             || self.nodes.iter().any(|node| node.options.is_some())
     }
 
-    /// Whether a node or a sub-graph has [`LaunchOptions`], so that the graph needs feature level 4.
-    pub fn has_launch_options(&self) -> bool {
+    /// Whether a node or a sub-graph has [`LaunchOptions`] or `when: any_succeeded`.
+    pub fn needs_level_4(&self) -> bool {
         let mut options = self.nodes.iter().filter_map(|node| node.options.as_deref());
-        options.any(|it| !it.launch.is_empty() || it.sub_graph().is_some_and(|graph| graph.has_launch_options))
+        options.any(|it| {
+            !it.launch.is_empty() || it.any_succeeded || it.sub_graph().is_some_and(|graph| graph.needs_level_4)
+        })
     }
 }
 

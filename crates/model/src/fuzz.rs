@@ -312,7 +312,7 @@ fn accepted_sub_graphs_and_conditions_pass_the_soundness_check() {
     Target::new(CRATE_DIR, "accepted_sub_graphs_and_conditions_pass_the_soundness_check")
         .sample(
             "params: {p: x}\nnodes:\n  a: {run: t, outputs: ., optional: true, backoff: 1s, resources: {cpus: 0.5, memory: 1GiB}}\n  \
-             o: {approval: {prompt: p, tokens: [t]}, when: none_failed, if: results.a == params.p}\n  \
+             o: {approval: {prompt: p, tokens: [t]}, when: any_succeeded, if: results.a == params.p}\n  \
              e:\n    for_each: [1]\n    inputs: a\n    args: {s: {$item: ''}}\n    graph:\n      result: {$ref: b}\n      \
              nodes: {b: {run: t, inputs: 'a/{{ s }}', outputs: x}, c: {inputs: [a, b], graph: {nodes: {d: {tool: t}}}}}\n",
         )

@@ -148,6 +148,7 @@ fn options_fit(node: &NodeDefinition, imports: &Range<usize>) -> bool {
     options.sources().all(|of| dependencies.contains(&of) || imports.contains(&(of.node.0 as usize)))
         && (!options.filters_items() || node.for_each.is_some())
         && (!options.none_failed || node.when == When::Always)
+        && (!options.any_succeeded || options.none_failed)
         && (options.action.is_none() || node.files.is_none())
         && (options.run == crate::RunOptions::default() || node.tool.as_str() == crate::SHELL_TOOL)
         && (options.launch.is_empty() || (options.action.is_none() && node.tool.as_str() == crate::SHELL_TOOL))

@@ -1,8 +1,6 @@
 //! Warnings about a valid graph: deadlines that its own timeouts could make it miss.
 
-use std::collections::BTreeMap;
-
-use crate::{Dependency, Fault, GraphDefinition, NodeDefinition, NodeNo, Span, WallTime, When};
+use crate::{Fault, GraphDefinition, NodeDefinition, Span, WallTime};
 
 impl GraphDefinition {
     /// The maximum number of warnings reported for one graph.
@@ -14,29 +12,7 @@ impl GraphDefinition {
     /// Assumes that a node without its own timeout takes no time, and that a node ends by its deadline. Takes time
     /// linear in nodes and dependencies.
     pub fn warnings(&self, now: WallTime) -> Vec<Fault> {
-        self.deadline_warnings(now)
-            .into_iter()
-            .chain(self.file_warnings())
-            .chain(self.approval_warnings())
-            .take(Self::MAX_WARNINGS)
-            .collect()
-    }
-
-    /// Finds the nodes that follow an optional approval without looking at its answer.
-    fn approval_warnings(&self) -> impl Iterator<Item = Fault> {
-        let numbered = (0..).map(NodeNo).zip(&self.nodes);
-        let optional: BTreeMap<_, _> = numbered.filter(|(_, node)| node.tolerates_rejection()).collect();
-        let is_plain = |node: &&NodeDefinition| node.when == When::Success && node.for_each.is_none();
-        self.nodes.iter().filter(is_plain).filter_map(move |node| {
-            let is_read = |of: &Dependency| node.options.iter().flat_map(|it| it.sources()).any(|read| read == *of);
-            let before = node.after.iter().find_map(|of| optional.get(&of.node).filter(|_| !is_read(of)))?;
-            let (id, advice) =
-                (&before.id, before.sub_graph().map_or("; add", |_| " in its sub-graph; give that a result, and add"));
-            let message = format!(
-                "{id} is optional, so this node also runs after a rejection{advice} if: results[\"{id}\"] != null"
-            );
-            Some(Fault { path: format!("nodes.{}.after", node.id), position: None, message })
-        })
+        self.deadline_warnings(now).into_iter().chain(self.file_warnings()).take(Self::MAX_WARNINGS).collect()
     }
 
     fn deadline_warnings(&self, now: WallTime) -> Vec<Fault> {
@@ -53,16 +29,6 @@ impl GraphDefinition {
 }
 
 impl NodeDefinition {
-    /// Whether the node is optional, and either is an approval or has one in its sub-graph.
-    fn tolerates_rejection(&self) -> bool {
-        let Some(options) = self.options.as_ref().filter(|options| options.optional) else { return false };
-        let mut asks = options.approval().is_some();
-        if let Some(graph) = options.sub_graph() {
-            graph.for_each_node(|node| asks |= node.is_required_approval());
-        }
-        asks
-    }
-
     fn deadline_from(&self, submitted_at: WallTime) -> Option<WallTime> {
         self.relative_deadline.map(|span| submitted_at.plus(span)).or(self.deadline)
     }

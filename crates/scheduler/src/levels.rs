@@ -74,6 +74,8 @@ pub enum Rule {
     AttemptDetails,
     /// In a graph retry, no node overtakes an earlier one that runs again, and approvals after such a node ask again.
     RetryGuards,
+    /// Nodes may have `when: any_succeeded`.
+    AnySucceeded,
 }
 
 impl Rule {
@@ -106,9 +108,12 @@ impl Rule {
             | Self::DrillHistory
             | Self::Resources
             | Self::Files => FeatureLevel::V3,
-            Self::WorkQuarantines | Self::MemoryBudget | Self::Secrets | Self::AttemptDetails | Self::RetryGuards => {
-                FeatureLevel::V4
-            }
+            Self::WorkQuarantines
+            | Self::MemoryBudget
+            | Self::Secrets
+            | Self::AttemptDetails
+            | Self::RetryGuards
+            | Self::AnySucceeded => FeatureLevel::V4,
         }
     }
 

@@ -50,6 +50,47 @@ fn check_submit_and_schedule_apply_print_each_warning_once_with_its_position() {
 }
 
 #[test]
+#[ignore = "needs git"]
+fn a_bundle_that_hides_an_output_or_lacks_a_tracked_file_gets_warnings_and_fails_a_strict_check() {
+    let dev = dev();
+    let run = |line: &str| dev.command(&line.split(' ').collect::<Vec<_>>()).in_folder(dev.scratch.folder()).run();
+    let graph = "id: g\nfiles: ['model.*', 'rates.*']\nnodes: {fit: {run: 'true', outputs: model.json}}";
+    for (name, text) in [("g.yaml", graph), ("s.yaml", "id: s\nevery: 24h\ngraph: g.yaml"), (".gitignore", "*.csv")] {
+        dev.scratch.write(name, text);
+    }
+    for name in ["model.json", "model.py", "rates.txt", "rates.csv", "other.csv", "model.csv"] {
+        dev.scratch.write(name, "1");
+    }
+    for arguments in [&["init", "--quiet"][..], &["add", "--force", "rates.csv", "other.csv"]] {
+        let git = std::process::Command::new("git").args(arguments).current_dir(dev.scratch.folder()).status();
+        assert!(git.expect("git is installed").success());
+    }
+    for (line, code) in
+        [("check g.yaml", 0), ("check --strict s.yaml", 4), ("submit g.yaml", 0), ("schedule apply s.yaml", 0)]
+    {
+        let stderr = run(line).exits(code).stderr;
+        for expected in [r#"leaves out "rates.csv", which Git tracks"#, r#""model.json" is also in files"#] {
+            assert_eq!(stderr.matches(expected).count(), 1, "{line}: {stderr}");
+        }
+    }
+    dev.scratch.write(".gitignore", "*.csv\n!rates.csv\nmodel.json");
+    assert!(!run("check --strict g.yaml s.yaml").exits(0).stderr.contains("warning"));
+}
+
+#[test]
+fn the_advised_glob_gathers_instances_in_their_order() {
+    let dev = dev();
+    let graph = json!({"id": "g", "nodes": {
+        "part": {"array": {"count": 12}, "run": "echo $ANTFARM_ARRAY_INDEX > f", "outputs": "f"},
+        "all": {"inputs": "part", "run": "cat $(ls -dv part/*/f)", "output": "lines"},
+    }});
+    let stderr = dev.command(&["submit", "--wait", "-"]).stdin(&graph.to_string()).run().exits(0).stderr;
+    assert!(!stderr.contains("warning"), "{stderr}");
+    let indexes: Vec<String> = (0..12).map(|index| index.to_string()).collect();
+    assert_eq!(dev.command(&["graph", "results", "g", "all"]).run().exits(0).json(), json!(indexes));
+}
+
+#[test]
 fn bash_gets_the_exact_command_and_fails_the_node_if_a_pipe_fails_or_bash_is_missing() {
     let dev = dev();
     let text = "'a' \"b\" \\' $HOME `c` '\\''\n\u{e9}";

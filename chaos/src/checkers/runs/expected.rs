@@ -36,6 +36,15 @@ impl Run<'_> {
     pub(in crate::checkers) fn is_bypassed(&self, step: &Step) -> bool {
         self.end.instances_of(&step.id).all(|one| self.verdict(step, one.index) == Some(false))
             || (step.when == When::Success && self.dependencies(step).any(|before| self.is_bypassed(before)))
+            || self.lacks_success(step)
+    }
+
+    /// Whether the node has `when: any_succeeded`, and none of its dependencies has a result on a branch that is taken.
+    pub(in crate::checkers) fn lacks_success(&self, step: &Step) -> bool {
+        let has_succeeded = |before: &Step| {
+            self.end.instances_of(&before.id).any(|one| one.state == "succeeded") && !self.is_bypassed(before)
+        };
+        step.when == When::AnySucceeded && !self.dependencies(step).any(has_succeeded)
     }
 
     /// Whether an `if` explains that the instance was skipped.
@@ -71,7 +80,9 @@ impl Run<'_> {
         match step.when {
             When::Always => true,
             When::Failure => self.follows_failure(step) == Some(true),
-            When::NoneFailed => self.follows_failure(step) == Some(false),
+            When::NoneFailed | When::AnySucceeded => {
+                self.follows_failure(step) == Some(false) && !self.lacks_success(step)
+            }
             When::Success => self.dependencies(step).all(|before| {
                 let has_ended = self.end.instances_of(&before.id).all(|one| self.releases(before, one));
                 has_ended && self.is_reached(before) && self.verdict(before, None) != Some(false)

@@ -2,9 +2,10 @@
 
 use crate::history::{Call, Condition, Evidence, Outcome, When, path_of};
 
-pub(super) const FLOW_EVENTS: [&str; 11] = [
+pub(super) const FLOW_EVENTS: [&str; 12] = [
     "true conditions",
     "skipped branches joined",
+    "joins skipped with their branches",
     "filtered items",
     "succeeded children",
     "nested children",
@@ -28,7 +29,8 @@ pub(super) fn flow_events(evidence: &Evidence) -> [usize; FLOW_EVENTS.len()] {
                 (one.state == "succeeded", matches!(step.flow.condition, Some(Condition::ItemIsNot(_))));
             let occurred = [
                 succeeded && step.flow.condition.is_some(),
-                succeeded && step.when == When::NoneFailed && follows("skipped"),
+                succeeded && step.when.is_join() && follows("skipped"),
+                step.when == When::AnySucceeded && one.state == "skipped" && end.state == "succeeded",
                 filters && one.state == "skipped" && end.state == "succeeded",
                 succeeded && end.has_child(one),
                 path_of(&one.node).len() > 1 && end.has_child(one),

@@ -66,7 +66,7 @@ pub struct NodeFlowView {
     /// Whether the node's `run` starts a persistent worker.
     #[serde(default, skip_serializing_if = "is_default")]
     pub persistent: bool,
-    /// `failure`, `always` or `none_failed`.
+    /// `failure`, `always`, `none_failed` or `any_succeeded`.
     #[serde(default, skip_serializing_if = "is_default")]
     pub when: Option<String>,
     /// The instance whose sub-graph the node belongs to.

@@ -24,7 +24,7 @@ use crate::table;
 /// Validate graphs and schedules without a cluster
 ///
 /// Reports all errors in a file at once, each with its line, column and path. Tool names are checked only with --tools.
-/// Text that is valid but probably not meant gets a warning, not an error. A graph's `files` are packed as
+/// Text that is valid but probably not meant gets a warning, which only --strict treats as an error. A graph's `files` are packed as
 /// `antfarm submit` would pack them, and --json lists them.
 #[derive(Debug, Args)]
 #[command(after_long_help = include_str!("../help/check.txt"))]
@@ -35,6 +35,9 @@ pub(crate) struct Check {
     /// Tools file (TOML); each node's tool must be declared in it or be built in
     #[arg(long, value_name = "FILE")]
     tools: Option<PathBuf>,
+    /// Exit with status 4 if there is a warning
+    #[arg(long)]
+    strict: bool,
     #[command(flatten)]
     params: ParamArgs,
 }
@@ -83,7 +86,12 @@ impl Check {
             reports.push(report);
             text.push_str(&lines);
         }
+        let warnings: usize = reports.iter().filter_map(|report| report["warnings"].as_array()).map(Vec::len).sum();
         console.result(&json!({"files": reports}), || text)?;
+        if self.strict && warnings > 0 {
+            console.notice(&format!("antfarm: --strict refuses {}", words::count(warnings as u64, "warning")));
+            exit = Exit::Refused;
+        }
         if exit == Exit::Done && known.is_none() {
             console.info("tool names were not checked: use --tools FILE, or `antfarm submit` checks them");
         }
@@ -104,6 +112,7 @@ struct ValidGraph {
 impl ValidGraph {
     fn of(graph: &GraphDefinition, mut warnings: Vec<Fault>, bundle: Option<Packed>, now: WallTime) -> Self {
         warnings.extend(graph.warnings(now));
+        warnings.extend(bundle.iter().flat_map(|bundle| bundle.warnings(graph)));
         if let Some(bundle) = bundle.as_ref().filter(|bundle| bundle.bytes > DEFAULT_BUNDLE_BYTES) {
             let (bundle, default) = (bundle.summary(), words::bytes(DEFAULT_BUNDLE_BYTES));
             let message = format!("{bundle} is refused unless `limits.bundle_bytes` is above its default, {default}");

@@ -43,7 +43,7 @@ pub(super) fn check_used(secrets: &Secrets, submission: &Submission) -> anyhow::
     };
     for node in &submission.graph.nodes {
         check(&format_args!("the node {}", node.id), node.secrets());
-        if let Some(graph) = node.sub_graph().filter(|graph| graph.has_launch_options) {
+        if let Some(graph) = node.sub_graph().filter(|graph| graph.needs_level_4) {
             graph.for_each_node(|inner| check(&format_args!("the sub-graph of {}", node.id), &inner.secrets()));
         }
     }

@@ -1,11 +1,13 @@
 //! Packs the `files` of a graph into its bundle.
 
+mod ignored;
+
 use std::path::{Path, PathBuf};
 
 use antfarm_client::Client;
 use antfarm_files::Bundle;
 use antfarm_model::document::{self, ReadOptions, Tree, Value};
-use antfarm_model::{ContentDigest, Fault, FilePath, FilePattern, Limits, MAX_BUNDLE_BYTES};
+use antfarm_model::{ContentDigest, Fault, FilePath, FilePattern, GraphDefinition, Limits, MAX_BUNDLE_BYTES};
 use bytes::Bytes;
 use serde::Serialize;
 
@@ -33,6 +35,9 @@ pub(crate) struct Packed {
     pub(crate) paths: Vec<FilePath>,
     #[serde(skip)]
     pub(crate) archive: Bytes,
+    /// The warning about files that were left out.
+    #[serde(skip)]
+    ignored: Option<Fault>,
 }
 
 impl Selection {
@@ -63,13 +68,19 @@ impl Selection {
             };
             Fault { path: "files".to_owned(), position: None, message: escape::line(&format!("{error}{advice}")) }
         })?;
-        let paths = bundle.paths().cloned().collect();
+        let paths: Vec<FilePath> = bundle.paths().cloned().collect();
+        let ignored = self.ignored_warning(&paths);
         let (digest, files, archive) = (bundle.digest(), bundle.file_count(), Bytes::from(bundle.into_archive()));
-        Ok(Packed { digest, files, bytes: archive.len() as u64, paths, archive })
+        Ok(Packed { digest, files, bytes: archive.len() as u64, paths, archive, ignored })
     }
 }
 
 impl Packed {
+    /// The warnings about this bundle as that of `graph`. They have no positions.
+    pub(crate) fn warnings(&self, graph: &GraphDefinition) -> Vec<Fault> {
+        self.ignored.iter().cloned().chain(graph.bundle_warnings(&self.paths)).collect()
+    }
+
     /// Describes the bundle for a message, as in `a bundle of 2 files (3.0 KiB)`.
     pub(crate) fn summary(&self) -> String {
         format!("a bundle of {} ({})", words::count(self.files.into(), "file"), words::bytes(self.bytes))

@@ -136,6 +136,7 @@ impl Submission {
     /// Prints and returns the warnings about the text, and those of the cluster that do not repeat them.
     pub(crate) fn warn(&self, of_cluster: &[WarningView], console: &Console) -> Vec<WarningView> {
         let mut warnings = self.warnings.clone();
+        warnings.extend(self.bundle.iter().flat_map(|bundle| bundle.warnings(&self.graph)));
         for WarningView { path, message } in of_cluster.iter().cloned() {
             if self.warnings.iter().all(|own| own.message != message) {
                 warnings.push(Fault { path, position: None, message });

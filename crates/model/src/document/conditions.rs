@@ -4,7 +4,7 @@ use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
-use antfarm_condition::{Condition, SyntaxError};
+use antfarm_condition::{Condition, Review, SyntaxError};
 
 use super::Position;
 
@@ -17,6 +17,7 @@ pub(super) struct Uses {
     pub(super) results: Vec<(String, Position)>,
     pub(super) params: Vec<(String, Position)>,
     pub(super) item: bool,
+    pub(super) review: Review,
 }
 
 impl Conditions {
@@ -35,6 +36,7 @@ impl Uses {
             results: locate("results", condition.results()),
             params: locate("params", condition.params()),
             item: condition.uses_item(),
+            review: condition.review().clone(),
         }
     }
 }

@@ -5,7 +5,7 @@
 //! except for sorting names.
 
 mod args;
-mod control;
+pub(super) mod control;
 mod cycles;
 mod declared;
 pub(super) mod files;

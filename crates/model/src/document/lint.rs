@@ -4,10 +4,16 @@
 //! validated yet: the rules ignore what they do not understand, and their cost is bounded like the compiler's.
 
 mod command;
+mod files;
 mod keys;
+mod order;
+mod outline;
+mod results;
 mod scope;
 mod script;
 mod templates;
+
+use std::cell::Cell;
 
 use super::bare_tags::BareTags;
 use super::conditions::Conditions;
@@ -22,9 +28,12 @@ use templates::Site;
 /// The fields of a node, other than `args`, that hold free text or references.
 const DATA_FIELDS: [(&str, Site); 2] = [("for_each", Site::Value), ("approval", Site::Prompt)];
 
+/// Bounds the comparisons of outputs with inputs in one document. Each costs the product of the two lengths.
+const PATH_BUDGET: usize = 64 << 20;
+
 /// Returns the first warnings about `graph`. `implied` names the parameters that it gets without declaring them.
 pub(super) fn warnings(graph: &Tree<'_>, implied: &[&str], tags: &BareTags, conditions: &Conditions) -> Vec<Fault> {
-    let mut warnings = Warnings { found: Errors::default(), tags, conditions };
+    let mut warnings = Warnings { found: Errors::default(), tags, conditions, path_budget: Cell::new(PATH_BUDGET) };
     warnings.graph(graph, &Path::Root, implied, None, &Speller::default());
     warnings.found.finish()
 }
@@ -33,6 +42,7 @@ struct Warnings<'w> {
     found: Errors,
     tags: &'w BareTags,
     conditions: &'w Conditions,
+    path_budget: Cell<usize>,
 }
 
 impl Warnings<'_> {
@@ -46,9 +56,13 @@ impl Warnings<'_> {
     ) {
         let Some(nodes) = graph.field("nodes") else { return };
         let scope = Scope::new(graph, nodes, implied, parent, speller);
+        let (mut about_order, mut positions) = (order::warnings(nodes, self.conditions), 0..);
         for_each_child(nodes, &Path::Key(path, "nodes"), |node, path| {
             if self.is_full() {
                 return;
+            }
+            if let Some((field, message)) = positions.next().and_then(|at| about_order.remove(&at)) {
+                self.add_to_field(node, path, field, Some(message));
             }
             self.node(node, path, &scope.in_node(node));
             if let Some(child) = node.field("graph") {
@@ -68,11 +82,18 @@ impl Warnings<'_> {
                 self.add(&Path::Key(path, "run"), run.position, Some(message));
             }
         }
-        if let Some((tree, text)) = node.field("if").and_then(|tree| Some((tree, tree.as_str()?)))
-            && let Ok(uses) = self.conditions.uses(text)
-        {
-            let warning = uses.results.iter().find_map(|(name, _)| scope.graph.null_result(name));
-            self.add(&Path::Key(path, "if"), tree.position, warning);
+        if let Some(uses) = node.field("if").and_then(|text| self.conditions.uses(text.as_str()?).ok()) {
+            self.add_to_field(node, path, "if", results::about_condition(node, &uses, scope.graph));
+        }
+        if scope.has_item {
+            self.add_to_field(node, path, "for_each", results::missing_items(node, scope.graph, self.conditions));
+        }
+        if scope.has_when {
+            self.add_to_field(node, path, "run", results::missing_target(node));
+        }
+        if node.field("inputs").is_some() {
+            self.add_to_field(node, path, "run", files::text_order(node, scope.graph));
+            self.add_to_field(node, path, "outputs", files::captured_input(node, scope.graph, &self.path_budget));
         }
         let args_path = Path::Key(path, "args");
         match node.field("args") {
@@ -112,6 +133,14 @@ impl Warnings<'_> {
         for_each_child(tree, path, |child, path| self.value(child, path, site, scope));
     }
 
+    /// Reports at the field, or at the node if it lacks the field.
+    fn add_to_field(&mut self, node: &Tree<'_>, path: &Path<'_>, field: &str, message: Option<String>) {
+        match node.field(field) {
+            Some(value) => self.add(&Path::Key(path, field), value.position, message),
+            None => self.add(path, node.position, message),
+        }
+    }
+
     fn add(&mut self, path: &Path<'_>, position: Position, message: Option<String>) {
         if let Some(message) = message.filter(|_| !self.is_full()) {
             self.found.add(path, position, || message);
@@ -134,4 +163,17 @@ fn for_each_child<'t>(tree: &'t Tree<'t>, path: &Path<'_>, mut visit: impl FnMut
 fn keys_of<'t>(map: Option<&'t Tree<'t>>) -> impl Iterator<Item = &'t str> {
     let entries = if let Some(Tree { value: Value::Map(entries), .. }) = map { entries.as_slice() } else { &[] };
     entries.iter().map(|(key, _)| &*key.text)
+}
+
+/// The node in a reference such as `shard[2]#/row`.
+fn referenced_node(target: &str) -> &str {
+    target.split(['#', '[']).next().unwrap_or_default()
+}
+
+fn has_items(node: &Tree<'_>) -> bool {
+    node.field("for_each").or_else(|| node.field("array")).is_some()
+}
+
+fn is_optional(node: &Tree<'_>) -> bool {
+    node.field("optional").is_some_and(|it| it.value == Value::Bool(true))
 }

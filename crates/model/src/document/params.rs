@@ -17,7 +17,7 @@ use super::{Key, Position, Tree, Value, json, literal, suggestion};
 const PATH: Path<'static> = Path::Key(&Path::Root, "params");
 
 /// Declares a parameter that has a type but no default: `{$required: number}`.
-const REQUIRED_KEY: &str = "$required";
+pub(super) const REQUIRED_KEY: &str = "$required";
 
 /// The prefix of the error message for a required parameter that has no value.
 pub(super) const REQUIRED: &str = "is required and has no value";

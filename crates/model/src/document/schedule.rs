@@ -59,7 +59,7 @@ impl Schedule {
             Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => None,
         };
         let found = expand_run(self, self.id.clone(), tree, time, limits, Errors::default(), |graph, _, _| {
-            if let Some(field) = graph::launch::written_in(graph) {
+            if let Some(field) = super::written::level_4_field(graph) {
                 return Some((FeatureLevel::V4, field));
             }
             let field =

@@ -1,11 +1,12 @@
 //! Visits the nodes of a graph's tree, including those of its sub-graphs. The tree need not be valid.
 
 use super::errors::Errors;
-use super::graph::{options, requires, resources, secrets};
+use super::graph::control::Trigger;
+use super::graph::{files, launch, options, requires, resources, secrets};
 use super::path::Path;
 use super::place::Place;
 use super::{Format, MAX_FAULTS, Tree, Value, read};
-use crate::{Fault, Labels, Limits, Name, Resources, SHELL_TOOL, SecretNames, SubGraph};
+use crate::{Fault, FilePattern, Labels, Limits, Name, Resources, SHELL_TOOL, SecretNames, SubGraph};
 
 /// A node as its document has it.
 pub struct WrittenNode<'n> {
@@ -78,6 +79,24 @@ pub(super) fn for_each_node(
     }
 }
 
+/// A field or a value that needs feature level 4, if a graph's `defaults` or nodes have one, at any depth.
+pub(super) fn level_4_field(graph: &Tree<'_>) -> Option<&'static str> {
+    let find = |map: &Tree<'_>| {
+        let joins = Trigger::written_in(map) == Some(Trigger::AnySucceeded);
+        launch::FIELDS
+            .iter()
+            .copied()
+            .find(|field| map.field(field).is_some())
+            .or(joins.then_some("when: any_succeeded"))
+    };
+    let in_defaults = |graph: &Tree<'_>| graph.field("defaults").and_then(find);
+    let mut found = in_defaults(graph);
+    for_each_node(graph, None, &mut |node| {
+        found = found.or_else(|| find(node.tree)).or_else(|| node.tree.field("graph").and_then(in_defaults));
+    });
+    found
+}
+
 impl WrittenNode<'_> {
     /// A path such as `nodes.each.graph.nodes.fetch`.
     pub fn path(&self, listed: Listed) -> String {
@@ -133,6 +152,12 @@ impl WrittenNode<'_> {
         self.has_items("outputs")
     }
 
+    /// The valid patterns in its `outputs`.
+    pub(crate) fn outputs(&self) -> Vec<FilePattern> {
+        let read = |tree| files::patterns(Place { tree, path: self.path }, &mut Errors::default());
+        self.tree.field("outputs").and_then(read).unwrap_or_default()
+    }
+
     fn has_items(&self, field: &str) -> bool {
         self.tree.field(field).is_some_and(|tree| match &tree.value {
             Value::Null => false,
@@ -148,7 +173,7 @@ impl WrittenNode<'_> {
     }
 
     /// Whether it is an approval whose rejection fails the visited graph.
-    pub(crate) fn is_required_approval(&self) -> bool {
+    pub(super) fn is_required_approval(&self) -> bool {
         let is_optional = |node: &Self| node.tree.field("optional").is_some_and(|it| it.value == Value::Bool(true));
         self.tree.field("approval").is_some() && !std::iter::successors(Some(self), |node| node.parent).any(is_optional)
     }

@@ -31,6 +31,30 @@ impl FilePattern {
         let names = self.as_str().split('/').take_while(|name| !matches!(*name, "." | "**"));
         names.zip(path.as_str().split('/')).all(|(glob, name)| may_match(glob, name))
     }
+
+    /// Whether the pattern matches `path` or a directory above it. It is meant for warnings: a name with braces matches
+    /// nothing, and the text between two wildcards matches anything.
+    #[doc(hidden)]
+    pub fn selects(&self, path: &FilePath) -> bool {
+        selects(self.as_str(), path.as_str())
+    }
+}
+
+/// Like [`FilePattern::selects`], for text that is not validated.
+pub(crate) fn selects(pattern: &str, path: &str) -> bool {
+    let is_name = |name: &&str| !matches!(*name, "" | ".");
+    let names: Vec<&str> = path.split('/').filter(is_name).collect();
+    // For each number of leading names, whether the pattern so far matches exactly those.
+    let mut matched: Vec<bool> = (0..=names.len()).map(|count| count == 0).collect();
+    for glob in pattern.split('/').filter(is_name) {
+        if glob == "**" {
+            (1..matched.len()).for_each(|count| matched[count] |= matched[count - 1]);
+        } else {
+            let next = names.iter().zip(&matched).map(|(name, is)| *is && !glob.contains('{') && may_match(glob, name));
+            matched = [false].into_iter().chain(next).collect();
+        }
+    }
+    matched.contains(&true)
 }
 
 /// Compares only the text before the first wildcard and after the last.

@@ -1,13 +1,49 @@
-//! Warnings about inputs and outputs that are valid, but will probably fail the node.
+//! Warnings about inputs and outputs that are valid, but will probably fail the node or give wrong files.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
+use crate::document::Listed;
 use crate::{Fault, FilePath, FilePattern, GraphDefinition, Manifest, NodeFiles};
 
 /// How many paths of one graph are compared to find inputs that collide.
 const MAX_COMPARED_PATHS: usize = 100_000;
 
+/// How many paths of a bundle are compared with patterns, for all nodes together.
+const MAX_BUNDLE_COMPARISONS: usize = 1_000_000;
+
 impl GraphDefinition {
+    /// Warns about each node whose `outputs` select one of the bundle's `paths`. That file would count as an output
+    /// even if the program did not write it.
+    #[doc(hidden)]
+    pub fn bundle_warnings(&self, paths: &[FilePath]) -> Vec<Fault> {
+        let (mut warnings, mut seen) = (Vec::new(), BTreeSet::new());
+        let mut check = |node: &dyn Fn() -> String, outputs: &[FilePattern]| {
+            for pattern in outputs.iter().filter(|pattern| pattern.as_str() != ".") {
+                let has_room = warnings.len() < Self::MAX_WARNINGS && seen.len() * paths.len() < MAX_BUNDLE_COMPARISONS;
+                if has_room
+                    && seen.insert(pattern.clone())
+                    && let Some(path) = paths.iter().find(|path| pattern.selects(path))
+                {
+                    let message = format!(
+                        "{:?} is also in files, so it becomes an output even if the program does not write it; leave \
+                         it out of files, or give the output another name",
+                        path.as_str()
+                    );
+                    warnings.push(Fault { path: format!("{}.outputs", node()), position: None, message });
+                }
+            }
+        };
+        for node in &self.nodes {
+            check(&|| format!("nodes.{}", node.id), node.outputs());
+            if let Some(graph) = node.sub_graph().filter(|graph| graph.uses_store) {
+                graph.for_each_node(|inner| {
+                    check(&|| format!("nodes.{}.graph.{}", node.id, inner.path(Listed::ById)), &inner.outputs());
+                });
+            }
+        }
+        warnings
+    }
+
     /// The warnings about the nodes' `inputs` and `outputs`.
     pub(crate) fn file_warnings(&self) -> impl Iterator<Item = Fault> {
         let (mut built_in, mut paths_left) = (None, MAX_COMPARED_PATHS);

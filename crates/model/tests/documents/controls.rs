@@ -74,7 +74,7 @@ nodes:
         text,
         &expect![[r#"
             4:26: nodes.a.for_each: must be a list, or a reference to one such as {$ref: files}, not a string
-            4:39: nodes.a.when: must be one of success, failure, always, none_failed, not "failed"
+            4:39: nodes.a.when: must be one of success, failure, always, none_failed, any_succeeded, not "failed"
             5:6: nodes.b: a node has either array or for_each, not both
             5:27: nodes.b.for_each[0]: an item of a literal list cannot contain $ref; put it in args
             6:31: nodes.c.args[0].$item: $item needs for_each in the same node

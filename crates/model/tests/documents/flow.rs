@@ -121,6 +121,7 @@ fn every_option_changes_the_digest() {
         "tool: t, optional: true",
         "tool: t, when: always",
         "tool: t, when: none_failed",
+        "tool: t, when: any_succeeded",
         "tool: t, backoff: 1s",
         "tool: t, description: x",
         "tool: t, if: true",
@@ -166,18 +167,6 @@ fn a_file_is_relative_to_the_one_that_names_it_and_its_errors_name_both() {
 }
 
 #[test]
-fn a_node_that_ignores_an_optional_approval_gets_a_warning() {
-    let graph = read(
-        "{id: g, nodes: {ok: {approval: {prompt: x}, optional: true},
-        a: {tool: t, after: ok, if: true}, b: {tool: t, if: results.ok != null}}}",
-    );
-    expect![[
-        r#"nodes.a.after: ok is optional, so this node also runs after a rejection; add if: results["ok"] != null"#
-    ]]
-    .assert_eq(&lines(&graph.warnings(WallTime(0))));
-}
-
-#[test]
 fn yaml_cannot_drop_the_negation_of_a_condition() {
     let (limits, time) = (Limits::default(), ScheduledTime::utc(WallTime(0)));
     for fields in [
@@ -217,15 +206,6 @@ fn a_condition_on_a_result_that_is_always_null_gets_a_warning() {
         let read = document::read_graph_with_warnings(text.as_bytes(), &Limits::default(), &ReadOptions::default());
         assert_eq!(lines(&read.expect("it is valid").1).matches("the result of a is null").count(), count, "{node}");
     }
-}
-
-#[test]
-fn a_node_that_ignores_an_approval_in_an_optional_sub_graph_gets_a_warning() {
-    let graph = read(
-        "{id: g, nodes: {asks: {optional: true, graph: {nodes: {x: {graph: {nodes: {ok: {approval: {prompt: x}}}}}}}},
-        plain: {optional: true, graph: {nodes: {x: {tool: t}}}}, a: {tool: t, after: asks}, b: {tool: t, after: plain}}}",
-    );
-    expect![[r#"nodes.a.after: asks is optional, so this node also runs after a rejection in its sub-graph; give that a result, and add if: results["asks"] != null"#]].assert_eq(&lines(&graph.warnings(WallTime(0))));
 }
 
 #[test]

@@ -22,6 +22,7 @@ mod resources;
 mod run;
 mod schema;
 mod secrets;
+mod traps;
 mod warnings;
 mod yaml;
 

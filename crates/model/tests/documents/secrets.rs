@@ -39,7 +39,7 @@ fn a_sub_graph_inherits_the_default_secrets_also_from_a_file() {
 
 #[test]
 fn a_graph_uses_secrets_if_a_node_has_one_or_a_sub_graph_has_the_field() {
-    let uses = |node| read(&format!("{{id: g, nodes: {{a: {{{node}}}}}}}")).has_launch_options();
+    let uses = |node| read(&format!("{{id: g, nodes: {{a: {{{node}}}}}}}")).needs_level_4();
     assert!(!uses("run: x, secrets: []") && !uses("graph: {nodes: {b: {run: x}}}"));
     assert!(uses("run: x, secrets: [A]") && uses("graph: {nodes: {b: {run: x, secrets: []}}}"));
     assert!(uses("graph: {nodes: {b: {graph: {defaults: {secrets: [A]}, nodes: {c: {tool: t}}}}}}"));

@@ -160,7 +160,7 @@ async fn unmet_labels_in_a_sub_graph_get_a_warning() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn only_a_skipped_join_and_its_successors_are_pointed_to_none_failed() {
+async fn only_a_skipped_join_and_its_successors_are_pointed_to_any_succeeded() {
     let cluster = Cluster::of(1, &[]).await;
     let client = cluster.client();
     let graph = "{id: g, nodes: {a: {approval: {prompt: A}}, b: {tool: echo, if: false}, c: {tool: echo, after: b},
@@ -168,7 +168,7 @@ async fn only_a_skipped_join_and_its_successors_are_pointed_to_none_failed() {
     submit(&cluster, graph).await;
     approve(&client, "a", "1").await;
     finished(&client).await;
-    let advice = Some("if join should run although a branch before it is skipped, give it `when: none_failed`");
+    let advice = Some("if join should run although a branch before it is skipped, give it `when: any_succeeded`");
     for (node, change) in [("b", None), ("c", None), ("join", advice), ("last", advice)] {
         assert_eq!(client.explain("g", node).await.expect("it exists").change.as_deref(), change, "{node}");
     }

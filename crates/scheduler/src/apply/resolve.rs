@@ -38,6 +38,9 @@ impl Step<'_> {
         if (shape.when(node) == When::Failure && !follows_failure()) || (options.none_failed && follows_failure()) {
             return self.skip_untriggered(graph, node);
         }
+        if record.lacks_success(node) {
+            return self.skip_untriggered(graph, node);
+        }
         if !record.is_reached(node) {
             return self.set_condition(graph, node, ConditionState::Evaluating);
         }

@@ -4,10 +4,13 @@
 use std::sync::Arc;
 
 use antfarm_model::condition::{Bound, Condition, MAX_COST, MAX_INPUT_BYTES};
-use antfarm_model::{Args, Dependency, GraphDefinition, GraphNo, Limits, NodeNo, Reference, SubGraph, document};
+use antfarm_model::{
+    Args, Dependency, FeatureLevel, GraphDefinition, GraphNo, Limits, NodeNo, Reference, SubGraph, document,
+};
 
 use crate::command::{FlowCommand, GraphSource};
 use crate::index::Wait;
+use crate::levels::Rule;
 use crate::machine::State;
 use crate::state::{GraphRecord, InstanceId, Instances, render_leniently};
 
@@ -20,7 +23,10 @@ const MAX_ERROR_CHARS: usize = 2_000;
 
 /// The work that waits for the leader. It holds copies of the graphs, so it is done without a lock on the state.
 #[derive(Debug)]
-pub struct Evaluations(Vec<(Arc<GraphRecord>, Wait, Instances)>);
+pub struct Evaluations {
+    work: Vec<(Arc<GraphRecord>, Wait, Instances)>,
+    level: FeatureLevel,
+}
 
 /// The outcome of one evaluation.
 #[derive(Debug)]
@@ -62,7 +68,7 @@ impl State {
         let work = graphs.into_iter().take(MAX_GRAPHS).flat_map(|(graph, wait)| {
             self.index.waits.of(wait, graph.no).map(move |instances| (Arc::clone(graph), wait, instances))
         });
-        Evaluations(work.take(MAX_COMMANDS).collect())
+        Evaluations { work: work.take(MAX_COMMANDS).collect(), level: self.feature_level() }
     }
 
     fn waiting_graphs(&self, wait: Wait, from: GraphNo) -> impl Iterator<Item = &Arc<GraphRecord>> {
@@ -73,13 +79,13 @@ impl State {
 impl Evaluations {
     /// Whether nothing waits.
     pub fn is_empty(&self) -> bool {
-        self.0.is_empty()
+        self.work.is_empty()
     }
 
     /// Does as much of the work as fits into one log entry and a short time, and at least one piece.
     pub fn run(&self, limits: &Limits) -> Vec<Evaluated> {
-        let mut round = Round { limits, done: Vec::new(), bytes: 0, nodes: 0, cost: 0 };
-        for (graph, wait, instances) in &self.0 {
+        let mut round = Round { limits, level: self.level, done: Vec::new(), bytes: 0, nodes: 0, cost: 0 };
+        for (graph, wait, instances) in &self.work {
             if round.is_full() {
                 break;
             }
@@ -95,6 +101,7 @@ impl Evaluations {
 
 struct Round<'a> {
     limits: &'a Limits,
+    level: FeatureLevel,
     done: Vec<Evaluated>,
     bytes: usize,
     nodes: usize,
@@ -161,6 +168,10 @@ impl Round<'_> {
         self.cost += (sub_graph.document.len() + args.as_ref().map_or(most, String::len)) as u64;
         let child = document::read_child(sub_graph, &args.map_err(|why| why.to_string())?, self.limits);
         let child = child.map_err(|errors| errors.iter().map(ToString::to_string).collect::<Vec<_>>().join("; "))?;
+        // An argument can set `when`, which the submission could not see. The log would refuse this child forever.
+        if child.needs_level_4() && !Rule::AnySucceeded.applies_at(self.level) {
+            return Err("with its arguments it needs feature level 4; run `antfarm cluster upgrade`".to_owned());
+        }
         let encoded = GraphSource::encode_graph(&child);
         if encoded.len() > most {
             return Err(format!(

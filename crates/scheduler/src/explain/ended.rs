@@ -51,7 +51,9 @@ impl View<'_> {
             }
             match self.without_result(node) {
                 Some((before, InstanceState::Skipped)) => {
-                    if shape.node(node).is_some_and(|spec| spec.needs().any(|of| of.node != before.node)) {
+                    if shape.options(node).any_succeeded {
+                        join = None;
+                    } else if shape.node(node).is_some_and(|spec| spec.needs().any(|of| of.node != before.node)) {
                         join = Some(node);
                     }
                     (node, index) = (before.node, before.index);
@@ -79,6 +81,9 @@ impl View<'_> {
                     // A kept instance passes on what skipped its node.
                     _ if self.graph.is_unreleased(of.node, index) => {
                         skipped.get_or_insert((id, InstanceState::Skipped));
+                    }
+                    _ if instance.stage == Stage::Tolerated && shape.options(node).any_succeeded => {
+                        return Some((id, instance.state));
                     }
                     _ if instance.is_done() || (is_filter && instance.stage == Stage::Filtered) => {}
                     InstanceState::Expired if continues && !needs_result => {}

@@ -216,7 +216,7 @@ impl Explanation {
             Reason::UploaderSilent { lease_left, effects, .. } => awaits_lease(*effects, *lease_left),
             Reason::NeedsDecision { fence, proven, .. } => decide_command(&self.path, *fence, *proven),
             Reason::Skipped(Cause::ConditionFalse { join: Some(join), .. }) => {
-                format!("if {join} should run although a branch before it is skipped, give it `when: none_failed`")
+                format!("if {join} should run although a branch before it is skipped, give it `when: any_succeeded`")
             }
             Reason::Succeeded { .. } | Reason::Skipped(Cause::NoFailure(_) | Cause::ConditionFalse { .. }) => {
                 return None;

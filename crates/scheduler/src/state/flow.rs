@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use antfarm_model::{Name, NodeNo, OnDeadline, WallTime};
+use antfarm_model::{Dependency, Name, NodeNo, OnDeadline, WallTime};
 use antfarm_planted::{Bug, planted};
 
 use super::{Child, GraphPhase, GraphRecord, Instance, InstanceState, Instances};
@@ -150,6 +150,21 @@ impl GraphRecord {
         let is_unconditional = self.shape.options(node).condition.as_ref().is_none_or(|condition| condition.uses_item);
         self.progress(node).is_some_and(|progress| progress.unresolved == 0)
             && (is_unconditional || self.condition(node) == ConditionState::Known(true))
+    }
+
+    /// Whether the node has `when: any_succeeded`, and none of its dependencies has succeeded. A result that a retry
+    /// has kept does not count if its node was then skipped.
+    pub(crate) fn lacks_success(&self, node: NodeNo) -> bool {
+        let is_success = |one: &Instance| one.state == InstanceState::Succeeded;
+        let has_succeeded = |of: Dependency| {
+            self.progress(of.node).is_some_and(|progress| !progress.skipped)
+                && match of.index {
+                    Some(index) => self.instance(of.node, index).is_some_and(is_success),
+                    None => self.distinct_instances(of.node).any(is_success),
+                }
+        };
+        self.shape.options(node).any_succeeded
+            && !self.shape.node(node).is_some_and(|spec| spec.needs().any(has_succeeded))
     }
 
     /// What an expiry of the node does now. `continue` must not lead around a condition or an approval, which may also

@@ -53,7 +53,7 @@ struct Inherited {
     follows_discard: bool,
     /// An instance that the node directly depends on runs again, or is held.
     waits: bool,
-    /// An upstream `if` has skipped the node.
+    /// An upstream `if` or `when: any_succeeded` has skipped the node.
     bypassed: bool,
 }
 
@@ -80,7 +80,7 @@ impl Planner<'_> {
             let has_result = record.distinct_instances(node).any(Instance::is_done);
             let all = requested || self.is_outdated(node, own, has_result);
             let around_from = from.and_then(|from| shape.owners(from).find(|child| child.origin.node == node));
-            let bypassed = own.bypassed || record.is_declined(node);
+            let bypassed = own.bypassed || record.is_declined(node) || (!all && record.lacks_success(node));
             let is_held = obeys_guards && !all && has_result && (own.waits || bypassed);
             // Treat a node that its `when` or an `if` has skipped as done: evaluating that again is no reason to rerun
             // downstream handlers.

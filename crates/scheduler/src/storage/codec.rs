@@ -126,7 +126,7 @@ pub(crate) fn encode_workflow(
 fn encode_graph(graph: &GraphDefinition, controls: &ControlsV2, constraints: &Constraints) -> Vec<u8> {
     let plain = GraphV1::borrowed(graph);
     let with_files = |plain| ((plain, controls, ConstraintsV2::freeze(constraints)), GraphFilesV3::of(graph));
-    if graph.has_launch_options() {
+    if graph.needs_level_4() {
         encode(Kind::Graph, 4, &(with_files(plain), GraphFlowV3::<NodeOptionsV4>::of(graph)))
     } else if graph.bundle.is_some() || graph.uses_store() || graph.has_options() {
         encode(Kind::Graph, 3, &(with_files(plain), GraphFlowV3::<NodeOptionsV3>::of(graph)))

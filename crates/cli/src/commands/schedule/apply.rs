@@ -2,9 +2,10 @@
 
 use std::path::PathBuf;
 
-use antfarm_client::views::ScheduleChange;
+use antfarm_client::views::{ScheduleChange, WarningView};
 use antfarm_client::{Client, ClientError};
-use antfarm_model::{GraphDefinition, Schedule};
+use antfarm_model::document::ScheduleFile;
+use antfarm_model::{Fault, GraphDefinition, Schedule};
 use clap::Args;
 use serde_json::json;
 
@@ -45,7 +46,11 @@ impl Apply {
     pub(super) async fn run(&self, client: &Client, console: &Console) -> anyhow::Result<()> {
         let mut applied = Vec::new();
         for checked in self.read(client).await? {
-            let (answer, source) = (checked.send(client).await?, &checked.source);
+            let (mut answer, source) = (checked.send(client).await?, &checked.source);
+            let about_files = checked.bundle.iter().flat_map(|bundle| bundle.warnings(&checked.graph));
+            for Fault { path, message, .. } in about_files.map(ScheduleFile::in_graph) {
+                answer.warnings.push(WarningView { path, message });
+            }
             if !console.json() {
                 console.print(&summary(&answer))?;
             }

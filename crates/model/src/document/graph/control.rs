@@ -9,11 +9,58 @@ use crate::document::errors::Errors;
 use crate::document::path::Path;
 use crate::document::place::{Place, parsed};
 use crate::document::quote::quote;
-use crate::document::{Value, literal};
+use crate::document::{Tree, Value, literal};
 use crate::{Dependency, ForEach, Limits, NodeDefinition, NodeNo, Span, WallTime, When};
 
 /// The maximum size of a literal `for_each` list, which must fit in one snapshot record.
 const MAX_LIST_BYTES: usize = 16 << 20;
+
+/// The value of `when`.
+#[derive(Clone, Copy, PartialEq, Eq, Default)]
+pub(in crate::document) enum Trigger {
+    #[default]
+    Success,
+    Failure,
+    Always,
+    NoneFailed,
+    AnySucceeded,
+}
+
+impl Trigger {
+    const NAMED: [(&str, Self); 5] = [
+        ("success", Self::Success),
+        ("failure", Self::Failure),
+        ("always", Self::Always),
+        ("none_failed", Self::NoneFailed),
+        ("any_succeeded", Self::AnySucceeded),
+    ];
+
+    pub(super) fn read(place: Place<'_, '_>, errors: &mut Errors) -> Option<Self> {
+        if place.tree.as_str().is_some_and(|text| text.contains(['.', '=', '<', '>'])) {
+            let message = "takes success, failure, always, none_failed or any_succeeded; a condition goes in if";
+            return place.reject(errors, || message.to_owned());
+        }
+        place.one_of(&Self::NAMED, errors)
+    }
+
+    /// The value in a node that is not validated yet. `None` if it is invalid, or a parameter sets it.
+    pub(in crate::document) fn written_in(node: &Tree<'_>) -> Option<Self> {
+        let Some(when) = node.field("when") else { return Some(Self::Success) };
+        Self::NAMED.into_iter().find(|(name, _)| when.as_str() == Some(name)).map(|(_, trigger)| trigger)
+    }
+
+    pub(super) fn when(self) -> When {
+        match self {
+            Self::Success => When::Success,
+            Self::Failure => When::Failure,
+            Self::Always | Self::NoneFailed | Self::AnySucceeded => When::Always,
+        }
+    }
+
+    pub(in crate::document) fn is_join(self) -> bool {
+        matches!(self, Self::NoneFailed | Self::AnySucceeded)
+    }
+}
 
 /// The value of `deadline` or `not_before`: an absolute time, or a duration from the submission.
 #[derive(Clone, Copy)]

@@ -77,7 +77,7 @@ fn used_params(value: &Tree<'_>) -> BTreeSet<String> {
 }
 
 /// Reads one pattern or a list of them. The result is sorted and has no duplicates.
-pub(super) fn patterns(place: Place<'_, '_>, errors: &mut Errors) -> Option<Vec<FilePattern>> {
+pub(in crate::document) fn patterns(place: Place<'_, '_>, errors: &mut Errors) -> Option<Vec<FilePattern>> {
     let items = match &place.tree.value {
         Value::String(_) => return Some(vec![pattern(place, errors)?]),
         Value::List(items) => items,

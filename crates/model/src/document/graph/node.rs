@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, LazyLock};
 
 use super::args::ArgsCompiler;
-use super::control::{self, Moment};
+use super::control::{self, Moment, Trigger};
 use super::declared::{Declarations, Declared, Size};
 use super::inputs::Producers;
 use super::reference::Resolver;
@@ -55,14 +55,6 @@ const OWN_FIELDS: [&str; 28] = [
 ];
 
 static FIELDS: LazyLock<Vec<&str>> = LazyLock::new(|| [&OWN_FIELDS, launch::FIELDS].concat());
-
-/// The values of `when`. `None` is `none_failed`.
-const WHEN: [(&str, Option<When>); 4] = [
-    ("success", Some(When::Success)),
-    ("failure", Some(When::Failure)),
-    ("always", Some(When::Always)),
-    ("none_failed", None),
-];
 
 /// The number of maximum-size nodes that fit in one Raft entry. Limiting a node's size lets a graph be replicated in
 /// chunks of whole nodes.
@@ -159,8 +151,8 @@ impl<'c, 't, 'p> Compiler<'c, 't, 'p> {
             node.tool = tool;
         }
         node.pin = fields.optional("pin", errors, |place, errors| name(place, names, errors));
-        let when = fields.optional("when", errors, read_when);
-        node.when = when.map_or(When::Success, |when| when.unwrap_or(When::Always));
+        let trigger = fields.optional("when", errors, Trigger::read).unwrap_or_default();
+        node.when = trigger.when();
         node.for_each = fields
             .optional("for_each", errors, |place, errors| control::for_each(place, resolver, errors))
             .map(Box::new);
@@ -179,8 +171,8 @@ impl<'c, 't, 'p> Compiler<'c, 't, 'p> {
             fields.optional("after", errors, |place, errors| after(place, resolver, errors)).unwrap_or_default();
         let launch = run.as_ref().map(|_| launch::read(place, &fields, &self.defaults, errors)).unwrap_or_default();
         let run = run.map(|run| run.options).unwrap_or_default();
-        let options =
-            NodeOptions { none_failed: when == Some(None), run, launch, ..self.options(place, &fields, resolver) };
+        let (none_failed, any_succeeded) = (trigger.is_join(), trigger == Trigger::AnySucceeded);
+        let options = NodeOptions { none_failed, any_succeeded, run, launch, ..self.options(place, &fields, resolver) };
         after.extend(options.sources());
         let errors = &mut *self.errors;
         let inputs = fields.optional("inputs", errors, |place, errors| {
@@ -250,7 +242,8 @@ impl<'c, 't, 'p> Compiler<'c, 't, 'p> {
             && node.dependencies().next().is_none()
             && place.tree.field("after").is_none_or(|it| it.value == Value::List(Vec::new()))
         {
-            place.report(self.errors, || "when: none_failed joins branches; name them in after".to_owned());
+            let when = if options.any_succeeded { "any_succeeded" } else { "none_failed" };
+            place.report(self.errors, || format!("when: {when} joins branches; name them in after"));
         }
         node.options = (options != NodeOptions::default()).then(|| Arc::new(options));
     }
@@ -300,15 +293,6 @@ fn shared<T: Ord>(known: &mut BTreeSet<Arc<T>>, value: T) -> Arc<T> {
     let shared = known.get(&value).cloned().unwrap_or_else(|| Arc::new(value));
     known.insert(Arc::clone(&shared));
     shared
-}
-
-#[expect(clippy::option_option, reason = "the outer `None` is an error, as for every field")]
-fn read_when(place: Place<'_, '_>, errors: &mut Errors) -> Option<Option<When>> {
-    if matches!(&place.tree.value, Value::String(text) if text.contains(['.', '=', '<', '>'])) {
-        return place
-            .reject(errors, || "takes success, failure, always or none_failed; a condition goes in if".to_owned());
-    }
-    place.one_of(&WHEN, errors)
 }
 
 /// Reads a name of a tool or a forager.

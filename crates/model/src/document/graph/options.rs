@@ -26,6 +26,7 @@ pub(super) fn read(fields: &Fields<'_, '_>, resolver: Resolver<'_, '_, '_>, erro
         backoff: fields.optional("backoff", errors, backoff),
         optional: fields.optional("optional", errors, boolean).unwrap_or_default(),
         none_failed: false,
+        any_succeeded: false,
         condition: fields.optional("if", errors, |place, errors| condition(place, resolver, errors)),
         action: fields.optional("approval", errors, approval).map(Action::Approval),
         resources: fields.optional("resources", errors, super::resources::read).map(Arc::new),

@@ -7,7 +7,7 @@ use std::cell::Cell;
 use std::collections::BTreeSet;
 
 use super::reference::Resolver;
-use super::{Bundle, compile_nested, launch};
+use super::{Bundle, compile_nested};
 use crate::document::bounds::Bounds;
 use crate::document::conditions::Conditions;
 use crate::document::errors::Errors;
@@ -15,7 +15,7 @@ use crate::document::params::Params;
 use crate::document::path::Path;
 use crate::document::place::Place;
 use crate::document::quote::quote;
-use crate::document::{Format, Key, Tree, Value, expansion, literal, read};
+use crate::document::{Format, Key, Tree, Value, expansion, literal, read, written};
 use crate::{Fault, GraphDefinition, Limits, Name, NodeDefinition, NodeNo, SubGraph};
 
 /// The room in a child's names for an index and its dot.
@@ -88,7 +88,7 @@ pub(super) fn read<'t>(
     inherit(&mut entries, defaults);
     let (tree, mut document) = (Tree { value: Value::Map(entries), position: place.tree.position }, String::new());
     tree.write_json(&mut document);
-    let has_launch_options = launch::written_in(&tree).is_some();
+    let needs_level_4 = written::level_4_field(&tree).is_some();
     let has_items = node.tree.field("for_each").or(node.tree.field("array")).is_some();
     let prefix_len = outer.prefix_len + name.len() + 1 + if has_items { INDEX_LENGTH } else { 0 };
     let (args, nesting) =
@@ -102,7 +102,7 @@ pub(super) fn read<'t>(
         tools: tools.into_iter().cloned().collect(),
         imports,
         uses_store,
-        has_launch_options,
+        needs_level_4,
     })
 }
 

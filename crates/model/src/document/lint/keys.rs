@@ -18,7 +18,7 @@ pub(super) fn warning(tree: &Tree<'_>, scope: &NodeScope<'_, '_>) -> Option<Stri
         return Some(format!("is passed on as data, because a space is missing after \"{key}:\""));
     }
     let target = value.as_str().filter(|_| key.text.starts_with('$'))?;
-    let node = target.split(['#', '[']).next()?;
+    let node = super::referenced_node(target);
     let as_data = |advice: &str| format!("{} is passed on as data; {advice}", quote(&key.text));
     match &*key.text {
         "$ref" => scope.graph.null_result(node),

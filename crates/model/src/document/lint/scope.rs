@@ -18,14 +18,15 @@ pub(super) const PASS_ITEM: &str = "a sub-graph sees only its node's args; add i
 /// What one graph declares.
 pub(super) struct Scope<'t> {
     pub(super) params: BTreeSet<&'t str>,
+    pub(super) declared_params: Option<&'t Tree<'t>>,
     pub(super) default_shell: Option<&'t Tree<'t>>,
     default_secrets: Option<&'t Tree<'t>>,
     /// Whether this is a sub-graph below a node with `for_each`.
     pub(super) has_outer_item: bool,
     pub(super) speller: &'t Speller,
     nodes: &'t Tree<'t>,
-    /// For each node's name, why its result is always null, if it is. Most graphs never need it.
-    is_null: OnceCell<BTreeMap<&'t str, Option<&'static str>>>,
+    /// Most graphs never need it.
+    by_name: OnceCell<BTreeMap<&'t str, &'t Tree<'t>>>,
     /// The secrets that the defaults or any node list.
     all_secrets: OnceCell<BTreeSet<&'t str>>,
 }
@@ -61,6 +62,7 @@ impl<'t> Scope<'t> {
     ) -> Self {
         Self {
             params: keys_of(graph.field("params")).chain(implied.iter().copied()).collect(),
+            declared_params: graph.field("params"),
             default_shell: graph
                 .field("defaults")
                 .and_then(|map| map.field("shell").or_else(|| map.field("$param")))
@@ -69,7 +71,7 @@ impl<'t> Scope<'t> {
             has_outer_item: parent.is_some_and(|parent| parent.has_item),
             speller,
             nodes,
-            is_null: OnceCell::new(),
+            by_name: OnceCell::new(),
             all_secrets: OnceCell::new(),
         }
     }
@@ -107,31 +109,34 @@ impl<'t> Scope<'t> {
     }
 
     pub(super) fn has_node(&self, name: &str) -> bool {
-        self.nodes().contains_key(name)
+        self.node(name).is_some()
+    }
+
+    pub(super) fn node(&self, name: &str) -> Option<&'t Tree<'t>> {
+        self.by_name.get_or_init(|| named_nodes(self.nodes).into_iter().collect()).get(name).copied()
     }
 
     /// A warning if the node has `run` but no `output`, or a sub-graph without `result`.
     pub(super) fn null_result(&self, name: &str) -> Option<String> {
-        self.nodes().get(name)?.map(|why| format!("the result of {name} is null, because {why}"))
+        let node = self.node(name)?;
+        let why = match node.field("graph") {
+            Some(graph) => {
+                graph.field("result").is_none().then_some("its sub-graph has none; add result: {$ref: NODE}")
+            }
+            None => (is_plain_run(node) && node.field("output").is_none())
+                .then_some("its output goes to the log; give it output: text, lines or json"),
+        };
+        why.map(|why| format!("the result of {name} is null, because {why}"))
     }
+}
 
-    fn nodes(&self) -> &BTreeMap<&'t str, Option<&'static str>> {
-        self.is_null.get_or_init(|| {
-            let (mut keys, mut nodes) = (keys_of(Some(self.nodes)), Vec::new());
-            for_each_child(self.nodes, &Path::Root, |node, _| {
-                let name = keys.next().or_else(|| node.field("id")?.as_str());
-                let why = match node.field("graph") {
-                    Some(graph) => {
-                        graph.field("result").is_none().then_some("its sub-graph has none; add result: {$ref: NODE}")
-                    }
-                    None => (is_plain_run(node) && node.field("output").is_none())
-                        .then_some("its output goes to the log; give it output: text, lines or json"),
-                };
-                nodes.extend(name.map(|name| (name, why)));
-            });
-            nodes.into_iter().collect()
-        })
-    }
+/// The children of `nodes` with their names. A missing name is empty.
+pub(super) fn named_nodes<'t>(nodes: &'t Tree<'t>) -> Vec<(&'t str, &'t Tree<'t>)> {
+    let (mut keys, mut named) = (keys_of(Some(nodes)), Vec::new());
+    for_each_child(nodes, &Path::Root, |node, _| {
+        named.push((keys.next().or_else(|| node.field("id")?.as_str()).unwrap_or_default(), node));
+    });
+    named
 }
 
 fn names_in<'t>(list: Option<&'t Tree<'t>>) -> impl Iterator<Item = &'t str> {

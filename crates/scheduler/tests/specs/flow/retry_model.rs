@@ -19,9 +19,11 @@ enum Kind {
     Always,
     Failure,
     Join,
+    AnySucceeded,
 }
 
-const KINDS: [Kind; 6] = [Kind::Work, Kind::Approval, Kind::If, Kind::Always, Kind::Failure, Kind::Join];
+const KINDS: [Kind; 7] =
+    [Kind::Work, Kind::Approval, Kind::If, Kind::Always, Kind::Failure, Kind::Join, Kind::AnySucceeded];
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Edge {
@@ -65,7 +67,7 @@ impl Node {
     }
 
     fn has_when(&self) -> bool {
-        matches!(self.kind, Kind::Always | Kind::Failure | Kind::Join)
+        matches!(self.kind, Kind::Always | Kind::Failure | Kind::Join | Kind::AnySucceeded)
     }
 
     /// Without dependencies, a node with `when` would get implicit ones.
@@ -86,6 +88,7 @@ impl Node {
             Kind::Always => "when: always, ".into(),
             Kind::Failure => "when: failure, ".into(),
             Kind::Join => "when: none_failed, ".into(),
+            Kind::AnySucceeded => "when: any_succeeded, ".into(),
         };
         let after: Vec<_> = self.dependencies().map(|of| format!("n{of}")).collect();
         let uses: Vec<_> = self.uses().map(|of| format!("{{$ref: n{of}}}")).collect();
@@ -131,6 +134,7 @@ fn expected(graph: &[Node], run: u32, before: &[End], from: Option<usize>) -> Ve
             Kind::Always => true,
             Kind::Failure => follows_failure,
             Kind::Join => !follows_failure,
+            Kind::AnySucceeded => !follows_failure && node.dependencies().any(|of| passes[of]),
         };
         let end = match before[at] {
             kept @ End::Succeeded(_) if !is_discarded => kept,

@@ -22,7 +22,7 @@ class FlowOptions(TypedDict, total=False):
     description: str
     after: object
     if_: object
-    when: Literal["success", "failure", "always", "none_failed"]
+    when: Literal["success", "failure", "always", "none_failed", "any_succeeded"]
     optional: bool
     not_before: Duration | datetime
     deadline: Duration | datetime

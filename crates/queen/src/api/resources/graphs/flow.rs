@@ -120,6 +120,7 @@ impl GraphSnapshot {
         flow.when = match graph.shape().when(node) {
             When::Success => None,
             When::Failure => Some("failure".to_owned()),
+            When::Always if options.any_succeeded => Some("any_succeeded".to_owned()),
             When::Always => Some(if options.none_failed { "none_failed" } else { "always" }.to_owned()),
         };
         flow.parent =

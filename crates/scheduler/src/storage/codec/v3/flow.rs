@@ -50,7 +50,7 @@ frozen! {
         resources: Option<Box<super::resources::ResourcesV3>>,
         run: RunOptionsV3,
     }
-    except launch
+    except launch, any_succeeded
 }
 
 frozen! {
@@ -72,7 +72,7 @@ frozen! {
 
 frozen! {
     struct SubGraphV3 for SubGraph { document: Arc<str>, tools: Vec<Name>, imports: Vec<(Name, u32)>, uses_store: bool }
-    except has_launch_options
+    except needs_level_4
 }
 
 frozen! {

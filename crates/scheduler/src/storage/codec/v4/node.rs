@@ -15,6 +15,7 @@ frozen! {
         backoff: Option<BackoffV1>,
         optional: bool,
         none_failed: bool,
+        any_succeeded: bool,
         condition: Option<NodeConditionV3>,
         action: Option<ActionV4>,
         resources: Option<Box<ResourcesV3>>,
@@ -33,6 +34,6 @@ frozen! {
         tools: Vec<Name>,
         imports: Vec<(Name, u32)>,
         uses_store: bool,
-        has_launch_options: bool,
+        needs_level_4: bool,
     }
 }

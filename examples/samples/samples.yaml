@@ -20,4 +20,7 @@ nodes:
     graph: sample.yaml
     args: {name: {$item: ""}, source: {$param: source}}
     inputs: reference
-  report: {run: cat $(ls -dv each/*/*.count), inputs: each, output: lines}
+  report:
+    run: printf '%s\0' each/*/*.count | sort -zV | xargs -0 cat   # a plain glob puts each/10 before each/2
+    inputs: each
+    output: lines

@@ -81,8 +81,8 @@ fn a_bundle_that_hides_an_output_or_lacks_a_tracked_file_gets_warnings_and_fails
 fn the_advised_glob_gathers_instances_in_their_order() {
     let dev = dev();
     let graph = json!({"id": "g", "nodes": {
-        "part": {"array": {"count": 12}, "run": "echo $ANTFARM_ARRAY_INDEX > f", "outputs": "f"},
-        "all": {"inputs": "part", "run": "cat $(ls -dv part/*/f)", "output": "lines"},
+        "part": {"array": {"count": 12}, "run": "echo $ANTFARM_ARRAY_INDEX > 'a b'", "outputs": "a b"},
+        "all": {"inputs": "part", "run": r"printf '%s\0' part/*/* | sort -zV | xargs -0 cat", "output": "lines"},
     }});
     let stderr = dev.command(&["submit", "--wait", "-"]).stdin(&graph.to_string()).run().exits(0).stderr;
     assert!(!stderr.contains("warning"), "{stderr}");

@@ -175,14 +175,15 @@ fn a_glob_that_gathers_instances_in_the_order_of_text_gets_a_warning() {
     ];
     let right = [
         "a: {run: cat $(ls -dv part/*/f), inputs: part}",
+        r"a: {run: printf '%s\0' part/*/f | sort -zV | xargs -0 cat, inputs: part}",
         "a: {run: cat few/*/f, inputs: [few, part]}",
         "a: {run: cat part/*/f | sort; cp part/*/f /x, shell: bash, inputs: part}",
         "a: {run: cat part/*/f, inputs: 'part[3]'}",
     ];
     expect![[r#"
-        nodes.a.run: "part/*/f" lists the instances as 0, 1, 10, 11, 2 and so on; for their order, wrap it in $(ls -dv …)
-        nodes.a.run: "./in/*" lists the instances as 0, 1, 10, 11, 2 and so on; for their order, wrap it in $(ls -dv …)
-        nodes.a.run: "part/*/f" lists the instances as 0, 1, 10, 11, 2 and so on; for their order, wrap it in $(ls -dv …)
+        nodes.a.run: "part/*/f" lists the instances as 0, 1, 10, 11, 2 and so on; for their order, write printf '%s\0' GLOB | sort -zV | xargs -0 COMMAND
+        nodes.a.run: "./in/*" lists the instances as 0, 1, 10, 11, 2 and so on; for their order, write printf '%s\0' GLOB | sort -zV | xargs -0 COMMAND
+        nodes.a.run: "part/*/f" lists the instances as 0, 1, 10, 11, 2 and so on; for their order, write printf '%s\0' GLOB | sort -zV | xargs -0 COMMAND
     "#]].assert_eq(&compare(base, &wrong, &right));
 }
 

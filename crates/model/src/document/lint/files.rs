@@ -18,6 +18,9 @@ const SINGLE_DIGITS: usize = 10;
 const UNORDERED: [&str; 15] =
     ["sort", "wc", "du", "stat", "find", "rm", "cp", "mv", "ln", "chmod", "rsync", "tar", "zip", "test", "["];
 
+/// Passes a glob's paths to a command in the order of their numbers, even if they contain spaces.
+const SORTED: &str = r"printf '%s\0' GLOB | sort -zV | xargs -0 COMMAND";
+
 /// One item of a node's `inputs`, as in `{PLACE: PRODUCER/PATH}`.
 pub(super) struct WrittenInput<'t> {
     place: Option<&'t str>,
@@ -93,10 +96,7 @@ pub(super) fn text_order(node: &Tree<'_>, scope: &Scope<'_>) -> Option<String> {
     };
     let ordered = pipelines.filter(|pipeline| !pipeline.iter().any(is_safe)).flatten();
     let glob = ordered.flat_map(|command| command.words.iter().copied()).find(gathers)?;
-    Some(format!(
-        "{} lists the instances as 0, 1, 10, 11, 2 and so on; for their order, wrap it in $(ls -dv …)",
-        quote(glob)
-    ))
+    Some(format!("{} lists the instances as 0, 1, 10, 11, 2 and so on; for their order, write {SORTED}", quote(glob)))
 }
 
 fn may_have_many_items(node: &Tree<'_>) -> bool {

@@ -9,6 +9,7 @@ use antfarm_model::{Name, ProtocolLevel, TokenSecret};
 use antfarm_planted::{Bug, planted};
 use antfarm_protocol::Goodbye;
 use antfarm_protocol::session::Profile;
+use tokio::sync::futures::Notified;
 use tokio::sync::{Notify, mpsc, oneshot, watch};
 
 use crate::config::QueenAddress;
@@ -146,6 +147,7 @@ impl Connector {
 async fn reconnect_forever(address: &QueenAddress, context: &Context) {
     let mut backoff = MIN_BACKOFF;
     loop {
+        let mut retry_now = context.retry_now.notified();
         let mut connection = tokio::select! {
             biased;
             direct = connect_directly(address, context, &mut backoff) => direct,
@@ -157,32 +159,34 @@ async fn reconnect_forever(address: &QueenAddress, context: &Context) {
         }
         let pause = tokio::time::sleep(REDIAL_PAUSE);
         if session.close() {
-            backoff = MIN_BACKOFF;
+            (backoff, retry_now) = (MIN_BACKOFF, context.retry_now.notified());
         } else {
             context
                 .report_failure(address, "the session closed immediately (a refusal is logged once, above)".to_owned());
         }
-        back_off(context, &mut backoff).await;
+        back_off(context, &mut backoff, retry_now).await;
         pause.await;
     }
 }
 
 async fn connect_directly(address: &QueenAddress, context: &Context, backoff: &mut Duration) -> Connection {
     loop {
+        let retry_now = context.retry_now.notified();
         match tokio::time::timeout(CONNECT_TIMEOUT, connect_overlapping(address, context)).await {
             Ok(Ok(connection)) => return connection,
             Ok(Err(error)) => context.report_failure(address, error.to_string()),
             Err(_) => context.report_failure(address, "the connection timed out".to_owned()),
         }
-        back_off(context, backoff).await;
+        back_off(context, backoff, retry_now).await;
     }
 }
 
-async fn back_off(context: &Context, backoff: &mut Duration) {
+/// `retry_now` must date from before the try that failed, so that a notification during that try is not lost.
+async fn back_off(context: &Context, backoff: &mut Duration, retry_now: Notified<'_>) {
     let half = *backoff / 2;
     let jitter = if planted(Bug::NoJitter) { half } else { context.env.jitter(half) };
     // `retry_now` can cut this wait short, but does not reset the backoff.
-    let _ = tokio::time::timeout(half + jitter, context.retry_now.notified()).await;
+    let _ = tokio::time::timeout(half + jitter, retry_now).await;
     *backoff = (*backoff * 2).min(MAX_BACKOFF);
 }
 

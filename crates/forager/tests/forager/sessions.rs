@@ -138,6 +138,23 @@ async fn a_forager_that_loses_the_leader_reconnects_to_other_queens_without_back
 }
 
 #[tokio::test]
+async fn a_connection_that_fails_after_the_leader_was_lost_is_retried_without_backoff() {
+    let (fixture, mut one, mut two) = (Fixture::new(), Queen::new(1).await, Queen::new(2).await);
+    let forager = start(fixture.config(&[&one, &two])).await;
+    let (leader, _) = one.lead(3).await;
+    for _ in 1..SHORT_SESSIONS {
+        drop(two.session().await);
+    }
+    let pending = two.accept().await;
+    drop((leader, one));
+    wait_for_status(&forager, |status| status.leader.is_none()).await;
+    let failed = Instant::now();
+    drop(pending);
+    two.accept().await;
+    assert!(failed.elapsed() < AT_ONCE, "it waited for {:?}", failed.elapsed());
+}
+
+#[tokio::test]
 async fn a_forager_connects_to_an_announced_leader_at_once_despite_backoff() {
     let (fixture, mut one, mut two) = (Fixture::new(), Queen::new(1).await, Queen::new(2).await);
     let _forager = start(fixture.config(&[&one, &two])).await;

@@ -4,7 +4,7 @@ use antfarm_model::{NodeNo, OnDeadline, When};
 
 use super::View;
 use super::reason::{Cause, Reason};
-use crate::state::{GraphPhase, GraphState, Halt, InstanceId, InstanceState, Stage, VerdictKind};
+use crate::state::{GraphPhase, GraphState, Halt, Instance, InstanceId, InstanceState, Stage, VerdictKind};
 
 /// Maximum length of a chain of skipped nodes that is followed back to its cause.
 const MAX_STEPS: usize = 1_000;
@@ -36,11 +36,11 @@ impl View<'_> {
             return self.end_of_graph(); // the graph ended before this node could start
         }
         let InstanceId { mut node, mut index, .. } = self.id;
-        let mut join = None;
+        let (mut join, mut without_success) = (None, None);
         for _ in 0..MAX_STEPS {
             let shape = self.graph.shape();
             if let Some(cause) = self.declined(node, index, join) {
-                return cause;
+                return self.for_join(without_success, cause);
             }
             let gate = self.graph.gates.get(node.0 as usize).filter(|_| shape.options(node).none_failed);
             if let Some(&(node, index)) = gate.and_then(|gate| gate.failures.first()) {
@@ -49,6 +49,7 @@ impl View<'_> {
             if shape.when(node) == When::Failure {
                 return Cause::NoFailure(shape.node(node).map(|spec| spec.id.to_owned()).unwrap_or_default());
             }
+            without_success = without_success.or(self.graph.lacks_success(node).then_some(node));
             match self.without_result(node) {
                 Some((before, InstanceState::Skipped)) => {
                     if shape.options(node).any_succeeded {
@@ -58,6 +59,9 @@ impl View<'_> {
                     }
                     (node, index) = (before.node, before.index);
                 }
+                Some((id, _)) if self.graph.instance(id.node, id.index).is_some_and(Instance::is_done) => {
+                    return self.for_join(without_success, self.node(id, false));
+                }
                 Some((id, _)) => return self.node(id, false),
                 None => return self.end_of_graph(),
             }
@@ -65,9 +69,17 @@ impl View<'_> {
         Cause::Unknown
     }
 
+    /// Makes the cause an example if it led through a join of which no dependency succeeded.
+    fn for_join(&self, join: Option<NodeNo>, cause: Cause) -> Cause {
+        match join.and_then(|join| self.graph.shape().node(join)) {
+            Some(join) => Cause::NoSuccess { join: join.id.to_owned(), example: Box::new(cause) },
+            None => cause,
+        }
+    }
+
     /// The node's first dependency that failed or expired, or else the first that was skipped.
     fn without_result(&self, node: NodeNo) -> Option<(InstanceId, InstanceState)> {
-        let shape = self.graph.shape();
+        let (shape, lacks_success) = (self.graph.shape(), self.graph.lacks_success(node));
 
         let mut skipped = None;
         for (of, needs_result) in shape.node(node)?.dependencies() {
@@ -82,7 +94,7 @@ impl View<'_> {
                     _ if self.graph.is_unreleased(of.node, index) => {
                         skipped.get_or_insert((id, InstanceState::Skipped));
                     }
-                    _ if instance.stage == Stage::Tolerated && shape.options(node).any_succeeded => {
+                    _ if instance.stage == Stage::Tolerated && lacks_success => {
                         return Some((id, instance.state));
                     }
                     _ if instance.is_done() || (is_filter && instance.stage == Stage::Filtered) => {}

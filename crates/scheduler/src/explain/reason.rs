@@ -297,6 +297,13 @@ pub enum Cause {
         /// The first node on the way from there that also depends on another node.
         join: Option<String>,
     },
+    /// A node has `when: any_succeeded`, and each of its dependencies was skipped, or is optional and has no result.
+    NoSuccess {
+        /// The node's name.
+        join: String,
+        /// What happened to one of the dependencies.
+        example: Box<Cause>,
+    },
 }
 
 /// Why a forager cannot accept an instance.

@@ -218,7 +218,8 @@ impl Explanation {
             Reason::Skipped(Cause::ConditionFalse { join: Some(join), .. }) => {
                 format!("if {join} should run although a branch before it is skipped, give it `when: any_succeeded`")
             }
-            Reason::Succeeded { .. } | Reason::Skipped(Cause::NoFailure(_) | Cause::ConditionFalse { .. }) => {
+            Reason::Succeeded { .. }
+            | Reason::Skipped(Cause::NoFailure(_) | Cause::ConditionFalse { .. } | Cause::NoSuccess { .. }) => {
                 return None;
             }
             Reason::Flow(reason) => return reason.change(&self.path),
@@ -301,6 +302,14 @@ impl fmt::Display for Cause {
                 };
                 let rest = if *ended_graph { ", which ended the graph" } else { ", and this node depends on it" };
                 write!(f, "{name} {what}{rest}")
+            }
+            Self::NoSuccess { join, example } => {
+                write!(f, "no dependency of {join} has succeeded; for example, ")?;
+                if let Self::Node { name, .. } = &**example {
+                    write!(f, "{name} is optional and has no result")
+                } else {
+                    example.fmt(f)
+                }
             }
             Self::Unknown => f.write_str("a dependency has no result"),
             Self::NoFailure(name) => write!(f, "{name} runs only after a failure, and nothing before it failed"),

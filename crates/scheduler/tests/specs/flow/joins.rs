@@ -28,7 +28,8 @@ fn it_is_skipped_with_the_outer_branch_and_a_retry_repeats_nothing_for_it() {
     specify(NESTED, |p| {
         p.succeed("build", "0").succeed("clean", "0").fail("last");
         let why = p.explain("tell");
-        assert!(why.starts_with("skipped: the condition of stage is false") && !why.contains("when:"), "{why}");
+        let start = "skipped: no dependency of ship has succeeded; for example, the condition of stage is false";
+        assert!(why.starts_with(start) && !why.contains("when:"), "{why}");
         assert_eq!(p.retry(None).running(), ["last"]);
         expect!["succeeded: build=succeeded stage=skipped migrate=skipped ship=skipped tell=skipped clean=succeeded last=succeeded"].assert_eq(&p.succeed("last", "0").states());
     });
@@ -51,7 +52,8 @@ fn a_rejected_optional_approval_and_a_filtered_item_are_no_successes() {
         p.answer("go", None).expect("it is open");
         assert_eq!(p.succeed("each[1]", "0").running(), ["b"]);
         assert!(p.succeed("b", "0").states().starts_with("succeeded: ") && p.states().contains("a=skipped"));
-        assert!(p.explain("a").starts_with("skipped: go failed"), "{}", p.explain("a"));
+        let why = "skipped: no dependency of a has succeeded; for example, go is optional and has no result\n";
+        assert_eq!(p.explain("a"), why);
     });
 }
 

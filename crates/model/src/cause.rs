@@ -217,7 +217,8 @@ fn rank(line: &str) -> Rank {
     });
     let lowercase = line.to_lowercase();
     let has_any = |phrases: &[&str]| phrases.iter().any(|phrase| has_phrase(&lowercase, phrase));
-    let is_error = has_any(&ERROR_PHRASES) || (is_diagnostic(line) && has_any(&DIAGNOSTIC_PHRASES));
+    let is_error =
+        has_any(&ERROR_PHRASES) || (is_diagnostic(line) && (has_any(&DIAGNOSTIC_PHRASES) || is_from_shell(line)));
     let rank = ranks.chain((is_error && !lowercase.contains("warn")).then_some(Rank::Phrase)).max();
     rank.filter(|rank| *rank == Rank::Exception || !has_any(&RECOVERY_PHRASES)).unwrap_or(Rank::Ordinary)
 }
@@ -228,6 +229,12 @@ fn is_diagnostic(line: &str) -> bool {
         |name: &str| name.bytes().all(|it| matches!(it, b'a'..=b'z' | b'0'..=b'9' | b'_' | b'-' | b'.' | b'/'));
     let name = line.split_once(": ").map(|(name, _)| name);
     name.is_some_and(|name| is_program(name) && !["note", "info", "hint", "debug", "help"].contains(&name))
+}
+
+/// Whether a shell reports a line of its script, as in `bash: line 3: DAY: unbound variable`.
+fn is_from_shell(line: &str) -> bool {
+    let place = line.split_once(": ").filter(|(name, _)| name.ends_with("sh")).and_then(|it| it.1.split_once(": "));
+    place.is_some_and(|(place, _)| place.trim_start_matches("line ").parse::<u32>().is_ok())
 }
 
 /// Whether a line has a phrase as whole words, and not as a counter such as `0 failed` or `failed=0`.

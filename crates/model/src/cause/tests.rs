@@ -78,7 +78,9 @@ fn the_cause_of_a_plain_log_is_its_last_error_or_else_its_last_line() {
 
 #[test]
 fn a_programs_own_diagnostic_wins_over_a_trap_that_prints() {
-    for error in ["gzip: stdin: not in gzip format", "mkdir: out: File exists", "./load.sh: invalid option -- 'x'"] {
+    let of_tools = ["gzip: stdin: not in gzip format", "mkdir: out: File exists", "./load.sh: invalid option -- 'x'"];
+    let of_shells = ["bash: line 1: DAY: unbound variable", "/bin/sh: 2: DAY: must be set"];
+    for error in of_tools.into_iter().chain(of_shells) {
         check_log(&format!("rows: 100\n{error}\ncleaning up\nnote: no files were left"), error);
     }
 }

@@ -139,7 +139,7 @@ fn an_argument_that_refers_to_a_secret_gets_a_warning() {
         warnings(&format!("nodes: {{a: {node}}}")).into_iter().map(|it| it.message).collect::<Vec<_>>()
     };
     for value in ["$DB", "pg://me:${DB}@host", "{{ secrets.DB }}"] {
-        assert_eq!(about(value), [r#"the secret DB is not inserted into args; write export P="$DB" in run"#]);
+        assert_eq!(about(value), ["the secret DB is not inserted into args; move P to run, which has $DB"]);
     }
     assert!(about("DB").is_empty() && about("$DBA").is_empty());
 }

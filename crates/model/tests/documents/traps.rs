@@ -51,9 +51,12 @@ fn a_join_that_would_revive_a_skipped_branch_gets_a_warning() {
         "ship: {tool: t, when: none_failed, after: [stage, migrate]}",
         "ship: {tool: t, when: none_failed, after: migrate}",
         "ship: {tool: t, when: any_succeeded, after: [stage, migrate], args: {$ref: build}}",
+        "size: {tool: t}, ship: {tool: t, when: any_succeeded, after: [stage, migrate], if: results.size > 0}",
     ];
     let right = [
         "ship: {tool: t, when: any_succeeded, after: [stage, migrate]}",
+        "ship: {tool: t, when: any_succeeded, after: [build, stage, migrate], args: {$ref: build}}",
+        "ship: {tool: t, when: none_failed, after: [stage, migrate], if: results.stage != null}",
         "ship: {tool: t, when: none_failed, after: [build, migrate]}",
         "ship: {tool: t, when: none_failed, after: [stage, migrate], if: results.build > 0}",
         "ship: {tool: t, when: none_failed, after: stage}",
@@ -62,7 +65,8 @@ fn a_join_that_would_revive_a_skipped_branch_gets_a_warning() {
     expect![[r#"
         nodes.ship.when: also runs if the condition of stage is false and skips the whole branch; write when: any_succeeded
         nodes.ship.when: also runs if the condition of stage is false and skips the whole branch; write when: any_succeeded, and add stage to after
-        nodes.ship.when: also runs if the condition of stage is false and skips the whole branch; give it the same if
+        nodes.ship.when: also runs if the condition of stage is false and skips the whole branch; add that condition to its if, or add build to after if that is meant
+        nodes.ship.when: also runs if the condition of stage is false and skips the whole branch; add that condition to its if, or add size to after if that is meant
     "#]].assert_eq(&compare(base, &wrong, &right));
 }
 

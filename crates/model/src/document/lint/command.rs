@@ -48,7 +48,7 @@ pub(super) fn unexpanded_secret(name: &str, value: &str, is_secret: impl Fn(&str
     let after = ["$", "secrets."].into_iter().flat_map(|mark| value.split(mark).skip(1));
     let mut used = after.filter_map(|rest| rest.trim_start_matches('{').split(|it| !is_name_char(it)).next());
     let secret = used.find(|used| is_secret(used))?;
-    Some(format!("the secret {secret} is not inserted into args; write export {name:.64}=\"${secret}\" in run"))
+    Some(format!("the secret {secret} is not inserted into args; move {name:.64} to run, which has ${secret}"))
 }
 
 fn interpreter_line(text: &str) -> Option<String> {

@@ -110,15 +110,18 @@ impl<'o, 't> Guards<'o, 't> {
     /// Finds a join of inner branches that also runs if the branch around them is not taken.
     fn revived_branch(&self, join: &Node<'_>) -> Option<String> {
         let is_unconditional = |of: &usize| self.skipped_by[*of] == 0;
-        if !join.trigger?.is_join() || join.tree.field("if").is_some() || join.after.iter().any(is_unconditional) {
+        if !join.trigger?.is_join() || join.after.iter().any(is_unconditional) {
             return None;
         }
         let branches = join.dependencies.iter().map(|of| self.skipped_by[*of]).filter(|set| *set != 0);
         let (common, all) = branches.fold((Set::MAX, 0), |(common, all), set| (common & set, all | set));
         let outer = self.conditions.get(common.trailing_zeros() as usize).filter(|_| all.count_ones() > 1)?;
+        if self.may_test_branch(join, &self.nodes[*outer]) {
+            return None;
+        }
         let name = self.nodes[*outer].name;
-        let advice = if join.dependencies.iter().any(is_unconditional) {
-            "give it the same if".to_owned()
+        let advice = if let Some(other) = join.dependencies.iter().copied().find(is_unconditional) {
+            format!("add that condition to its if, or add {:.128} to after if that is meant", self.nodes[other].name)
         } else if join.trigger == Some(Trigger::AnySucceeded) {
             return None;
         } else if join.dependencies.contains(outer) {
@@ -127,6 +130,14 @@ impl<'o, 't> Guards<'o, 't> {
             format!("write when: any_succeeded, and add {name:.128} to after")
         };
         Some(format!("also runs if the condition of {name:.128} is false and skips the whole branch; {advice}"))
+    }
+
+    /// Whether the `if` of a join repeats that of `outer`, reads a node that it reads, or reads a node of a branch.
+    fn may_test_branch(&self, join: &Node<'_>, outer: &Node<'_>) -> bool {
+        let Some(own) = join.tree.field("if") else { return false };
+        let texts = own.as_str().zip(outer.tree.field("if").and_then(Tree::as_str));
+        texts.is_none_or(|(own, outer)| own.contains(outer.trim()))
+            || join.tested.iter().any(|of| self.skipped_by[*of] != 0 || outer.tested.contains(of))
     }
 
     /// Finds a node that follows an optional approval, although no condition looks at the answer.

@@ -142,6 +142,13 @@ impl Evidence {
         self.witnesses(member).filter(|report| accuses(report)).count() >= self.quorum().max(2)
     }
 
+    /// Whether a link that was found unsteady has not become steady yet. Under constant packet loss, the number of late
+    /// responses often dips below [`MANY_LATE`] by chance, and the alarm must not clear each time.
+    pub(super) fn is_still_late(&self, member: MemberId) -> bool {
+        let late = self.witnesses(member).filter(|report| report.late.get(&member).is_some_and(|it| *it > FEW_LATE));
+        late.count() >= self.quorum().max(2) && !self.report(member).is_some_and(Report::is_busy_leader)
+    }
+
     /// Foragers that have given up on the direct link are clear evidence. Missing ones are weaker: on a busy link their
     /// heartbeats wait behind large results, and a forager that is connected to one member may not have tried another.
     fn lacks_foragers(&self, member: MemberId, own: Activity) -> bool {

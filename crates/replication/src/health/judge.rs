@@ -132,14 +132,15 @@ impl Judge {
         }
         self.courses.retain(|(member, flaw), course| {
             let Some(own) = flaws.get(member).filter(|_| evidence.report(*member).is_some()) else { return false };
-            if own.contains(flaw) {
+            let is_confirmed = course.lasted >= evidence.unit * flaw.confirmation_units();
+            if own.contains(flaw) || (*flaw == Flaw::SlowLink && is_confirmed && evidence.is_still_late(*member)) {
                 let is_unshared = candidates.iter().any(|other| !flaws[other].contains(flaw));
                 let unshared_for = if is_unshared { course.unshared_for + TICK } else { Duration::ZERO };
                 *course = Course { lasted: course.lasted + TICK, unshared_for, gone_for: Duration::ZERO };
                 return true;
             }
             (course.unshared_for, course.gone_for) = (Duration::ZERO, course.gone_for + TICK);
-            course.lasted >= evidence.unit * flaw.confirmation_units() && course.gone_for < evidence.unit * LINGER_UNITS
+            is_confirmed && course.gone_for < evidence.unit * LINGER_UNITS
         });
     }
 

@@ -77,6 +77,19 @@ fn a_leader_that_is_cut_off_from_one_voter_and_loses_large_messages_to_the_other
 }
 
 #[test]
+fn a_lossy_link_stays_reported_until_it_is_steady() {
+    let (mut judge, mut evidence) = (Judge::default(), healthy(3));
+    let reported = [4, 9, 4, 1].map(|late| {
+        for witness in [2, 3] {
+            report(&mut evidence, witness).late = [(MemberId(1), late), (MemberId(5 - witness), 0)].into();
+        }
+        (0..50).for_each(|_| drop(judge.tick(&evidence, Some((1, MemberId(2))))));
+        judge.lasting_flaws(MemberId(1), evidence.unit).contains(&Flaw::SlowLink)
+    });
+    assert_eq!(reported, [false, true, true, false]);
+}
+
+#[test]
 fn a_leader_without_files_reports_its_replacement_although_it_learns_of_no_successor() {
     let (mut judge, mut evidence) = (Judge::default(), healthy(3));
     inflict(&mut evidence, 1, Flaw::LostFiles);

@@ -22,7 +22,7 @@ struct AppliedEntry {
 impl AppliedEntry {
     fn retries(&self) -> impl Iterator<Item = GraphNo> {
         self.commands.iter().zip(&self.outcome.answers).filter_map(|answered| {
-            let (Command::RetryGraph(retry), Ok(Reply::Retried { new: true })) = answered else { return None };
+            let (Command::Retry(retry), Ok(Reply::Retried { new: true })) = answered else { return None };
             Some(retry.graph)
         })
     }

@@ -70,6 +70,7 @@ impl Operation {
             | Self::PauseGraph
             | Self::ResumeGraph
             | Self::RetryGraph
+            | Self::StartRun
             | Self::PutSchedule
             | Self::DeleteSchedule
             | Self::PauseSchedule

@@ -95,6 +95,10 @@ fn describe(operation: Operation, op: &mut Builder<'_>) {
         O::PauseGraph => op.json::<views::Graph>(),
         O::ResumeGraph => op.query::<crate::requests::ResumeQuery>().json::<views::Graph>(),
         O::RetryGraph => op.body::<crate::requests::RetryRequest>().json::<views::GraphRetry>(),
+        O::StartRun => {
+            let op = graph_body(op).optional_body().param_query().query::<BundleQuery>();
+            op.query::<crate::requests::RunOptions>().json::<views::GraphRetry>()
+        }
         O::ListArchivedGraphs => op.page_by_state::<GraphState>().query::<SearchQuery>().json::<views::GraphList>(),
         O::ListTokenChanges => op.page().query::<SearchQuery>().json::<views::TokenChangePage>(),
         O::ShowDurations => op.query::<CommonQuery>().json::<views::Durations>(),

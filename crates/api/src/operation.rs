@@ -221,4 +221,6 @@ operations! {
     Scrub: POST "/v1/cluster/scrub",
     /// Lets a cluster take work although it seems to have started empty by accident. The other queens follow within a second.
     AcceptCluster: POST "/v1/cluster/accept",
+    /// Plans the next run of a finished graph and starts it; a body is the graph's new document.
+    StartRun: POST "/v1/graphs/{id}/runs",
 }

@@ -1,6 +1,7 @@
 //! Request bodies and query strings. Queens reject unknown fields, so that a misspelling is an error.
 
 mod flow;
+mod retry;
 
 use serde::{Deserialize, Serialize};
 
@@ -8,6 +9,7 @@ use crate::views::{DrillResultView, JsonText};
 use crate::{DrillState, FaultKind, TokenRole, Verdict};
 
 pub use flow::*;
+pub use retry::*;
 
 pub use crate::compat::requests::*;
 

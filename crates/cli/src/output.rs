@@ -3,6 +3,7 @@
 pub(crate) mod hints;
 pub(crate) mod outcome;
 pub(crate) mod resources;
+pub(crate) mod retry_plan;
 pub(crate) mod stalled;
 pub(crate) mod watch;
 pub(crate) mod words;

@@ -44,6 +44,12 @@ impl ClientError {
         Self::Refused(Problem::new(antfarm_api::ProblemType::FeatureLevelTooLow, detail.to_owned()))
     }
 
+    /// Like [`Self::or_old_queen`], for a route that also answers 404 if its subject does not exist.
+    pub(crate) fn or_unknown_route(self) -> Self {
+        let is_unknown = matches!(&self, Self::Refused(problem) if problem.detail.contains("/openapi.json"));
+        if is_unknown { self.or_old_queen(404) } else { self }
+    }
+
     /// Whether a queen refused the request with this type of problem.
     pub fn is_problem(&self, kind: antfarm_api::ProblemType) -> bool {
         matches!(self, Self::Refused(problem) if problem.problem_type() == kind)

@@ -1,6 +1,6 @@
 //! Requests about graphs.
 
-use antfarm_api::requests::{Page, RetryRequest};
+use antfarm_api::requests::{Page, RetryRequest, RunOptions};
 use antfarm_api::views::{Graph, GraphList, GraphRetry, ResultPage};
 use antfarm_api::{Deadlines, Operation, headers};
 use antfarm_model::ContentDigest;
@@ -102,6 +102,33 @@ impl Client {
     /// Reruns a finished graph's unsuccessful nodes. Set `request.run`, so that a resent request cannot start two runs.
     pub async fn retry_graph(&self, id: &str, request: &RetryRequest) -> Result<GraphRetry, ClientError> {
         self.post(path(Operation::RetryGraph, &[id]), request).await
+    }
+
+    /// Like [`retry_graph`](Self::retry_graph), with several starting nodes, a dry run and a plan in the response.
+    pub async fn start_run(&self, id: &str, options: &RunOptions) -> Result<GraphRetry, ClientError> {
+        self.revise_graph(id, (Bytes::new(), "application/json"), None, options).await
+    }
+
+    /// Continues a finished graph with a new document, given with its media type. The cluster must have the `bundle`.
+    /// Needs feature level 4.
+    pub async fn revise_graph(
+        &self,
+        id: &str,
+        (document, kind): (impl Into<Bytes>, &'static str),
+        bundle: Option<ContentDigest>,
+        options: &RunOptions,
+    ) -> Result<GraphRetry, ClientError> {
+        let flag = |is_set: bool| is_set.then(|| "true".to_owned());
+        let mut pairs = vec![
+            ("run", options.run.map(|run| run.to_string())),
+            ("dry_run", flag(options.dry_run)),
+            ("repeat_irrevocable", flag(options.repeat_irrevocable)),
+            ("bypass_approvals", flag(options.bypass_approvals)),
+            ("by", options.by.clone()),
+        ];
+        pairs.extend(options.from.iter().map(|node| ("from", Some(node.clone()))));
+        let address = naming(&with_query(&path(Operation::StartRun, &[id]), &pairs), bundle);
+        self.ask(&Ask::post(address, document, kind)).await.map_err(ClientError::or_unknown_route)?.json()
     }
 
     /// Removes a finished graph.

@@ -5,6 +5,7 @@ mod pack;
 mod read;
 mod stream;
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::io::Write;
 use std::ops::Range;
@@ -52,6 +53,17 @@ impl Bundle {
     /// The paths of the files, links and empty directories, in order.
     pub fn paths(&self) -> impl Iterator<Item = &FilePath> {
         self.entries.iter().map(|(entry, _)| &entry.path)
+    }
+
+    /// The paths that only one of the bundles has, or at which they differ, in order.
+    pub fn differences<'a>(old: Option<&'a Self>, new: Option<&'a Self>) -> BTreeSet<&'a FilePath> {
+        let [old, new] = [old, new].map(|bundle| {
+            let entries = bundle.into_iter().flat_map(|it| it.entries.iter().map(move |entry| (it, entry)));
+            let entries =
+                entries.map(|(it, (entry, content))| (&entry.path, (&entry.kind, &it.archive[content.clone()])));
+            entries.collect::<BTreeMap<_, _>>()
+        });
+        old.keys().chain(new.keys()).copied().filter(|path| old.get(path) != new.get(path)).collect()
     }
 
     /// The number of regular files.

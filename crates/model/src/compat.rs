@@ -89,8 +89,17 @@ impl From<GraphDefinition> for Workflow {
     fn from(graph: GraphDefinition) -> Self {
         let controls = graph.numbered().filter_map(|(no, node)| Some((no, node.control()?))).collect();
         let requires = graph.numbered().filter_map(|(no, node)| Some((no, node.requires.clone()?))).collect();
-        let GraphDefinition { id, on_failure, on_deadline, max_parallel, bundle: _, on_cancel: _, result: _, nodes } =
-            graph;
+        let GraphDefinition {
+            id,
+            on_failure,
+            on_deadline,
+            max_parallel,
+            bundle: _,
+            on_cancel: _,
+            params: _,
+            result: _,
+            nodes,
+        } = graph;
         let constraints = Constraints { max_parallel, requires };
         // Destructure without `..`, so that a new field causes a compile error here instead of being silently dropped.
         let nodes = nodes.into_iter().map(|node| {

@@ -17,6 +17,7 @@ mod duplicates;
 mod errors;
 mod expansion;
 mod fields;
+mod given_params;
 mod graph;
 mod includes;
 mod json;
@@ -44,8 +45,9 @@ mod yaml_scalar;
 pub use bounds::{MAX_DEPTH, VALUES_PER_NODE, may_expand};
 pub use compat::{graph, graph_from_tree, graph_with, graph_with_id, parse_ndjson_graph};
 pub use errors::MAX_FAULTS;
-pub use graph::{MAX_RETRIES, declared_files, expand, read_child, read_graph, read_graph_with_warnings};
 #[doc(hidden)]
+pub use given_params::{GIVEN_PARAMS_KEY, keep_params};
+pub use graph::{MAX_RETRIES, declared_files, expand, read_child, read_graph, read_graph_with_warnings};
 #[doc(hidden)]
 pub use graph::{arguments_as_written, command_as_written};
 pub use includes::{Includes, ReadFile};

@@ -1,5 +1,6 @@
 //! A validated, compiled task graph, in which nodes refer to each other by number.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
@@ -52,17 +53,23 @@ pub struct GraphDefinition {
     pub bundle: Option<ContentDigest>,
     /// What a cancellation does unless the request chooses.
     pub on_cancel: OnCancel,
+    /// The values that the submission gave. They are already substituted, and are not part of the digest.
+    pub params: GivenParams,
     /// In a child, the result of its parent.
     pub result: Option<Args>,
     /// The nodes. There is at least one, and their dependencies form no cycle.
     pub nodes: Vec<NodeDefinition>,
 }
 
+/// Each declared parameter with the text that was given for it, or `None` if it took its default.
+#[doc(hidden)]
+pub type GivenParams = BTreeMap<String, Option<String>>;
+
 impl GraphDefinition {
     /// A graph with this id and these nodes, and defaults for all other fields.
     pub fn new(id: Name, nodes: Vec<NodeDefinition>) -> Self {
-        let (on_failure, on_deadline, on_cancel) = Default::default();
-        Self { id, on_failure, on_deadline, max_parallel: None, bundle: None, on_cancel, result: None, nodes }
+        let (on_failure, on_deadline, on_cancel, params) = Default::default();
+        Self { id, on_failure, on_deadline, max_parallel: None, bundle: None, on_cancel, params, result: None, nodes }
     }
 
     /// Whether any node has inputs or outputs, so that the graph needs an object store. A bundle needs none.

@@ -62,7 +62,7 @@ pub use files::{
 };
 #[doc(hidden)]
 pub use flow::{Action, Approval, NodeCondition, NodeOptions, OnCancel, RunOptions, SubGraph};
-pub use graph::{Args, Dependency, GraphDefinition, NodeDefinition, OnDeadline, OnFailure, Reference};
+pub use graph::{Args, Dependency, GivenParams, GraphDefinition, NodeDefinition, OnDeadline, OnFailure, Reference};
 pub use ids::{Epoch, Fence, ForagerNo, GraphNo, Incarnation, InvalidName, LogIndex, MemberId, Name, NodeNo, ToolNo};
 pub use instance_name::{InstanceName, InvalidInstanceName};
 pub use item_digest::item_digest;

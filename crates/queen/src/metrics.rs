@@ -63,6 +63,7 @@ struct Counters {
     schedule_runs: IntCounterVec,
     verdicts: IntCounterVec,
     children: IntCounter,
+    revisions: IntCounter,
     outgrown: IntCounter,
     tolerated: IntCounter,
     output_bytes: IntCounter,
@@ -122,6 +123,7 @@ impl Default for Counters {
             archived,
             verdicts,
             children: counter("antfarm_sub_graphs_started_total", "Sub-graphs that started."),
+            revisions: counter("antfarm_graph_revisions_total", "Finished graphs that continued with a new document."),
             outgrown: counter(
                 "antfarm_graphs_outgrown_total",
                 "Graphs that failed because they exceed the state limit.",
@@ -196,6 +198,10 @@ impl Metrics {
 
     pub(crate) fn graph_outgrown(&self) {
         self.0.outgrown.inc();
+    }
+
+    pub(crate) fn revised(&self) {
+        self.0.revisions.inc();
     }
 
     pub(crate) fn child_started(&self) {

@@ -59,7 +59,7 @@ impl Drafting {
         Self { env, feed, checked_index: Arc::default(), started: Arc::default() }
     }
 
-    /// Returns the drafts of the graphs that `entry` submits, and blocks until they are built. Call before applying
+    /// Returns the drafts of the graphs that `entry` submits or revises, and blocks until they are built. Call before applying
     /// `entry`.
     pub(crate) fn drafts_for(&self, entry: &Entry) -> Drafts {
         let mut drafts = Drafts::default();
@@ -71,6 +71,15 @@ impl Drafting {
                 && let Some(draft) = self.draft_of_upload(*upload, *parts)
             {
                 drafts.add(draft);
+            }
+            if let Some((retry, source)) = command.revision()
+                && let Some(basis) = self.feed.read(|state| state.retry_basis(retry.graph))
+                && let Some(draft) = match *source {
+                    GraphSource::Inline(ref graph) => Some(Draft::read(vec![Arc::clone(graph)])),
+                    GraphSource::Uploaded { upload, parts } => self.draft_of_upload(upload, parts),
+                }
+            {
+                drafts.add_revision(basis, retry, draft);
             }
         }
         drafts

@@ -40,6 +40,7 @@ mod restore;
 mod restored_graph;
 mod retry;
 mod return_attempts;
+mod revise;
 mod rewind_wall;
 mod schedule;
 mod scheduled_runs;
@@ -65,6 +66,8 @@ use crate::state::{Ending, Position, Reply};
 use step::Step;
 
 pub use draft::{Draft, Drafts};
+pub use revise::RetryBasis;
+pub(crate) use revise::Revised;
 
 /// The answer to one command.
 type Answer = Result<Reply, Refusal>;
@@ -151,6 +154,7 @@ impl Step<'_> {
             Command::PutTool(_)
             | Command::PutLimitedTool(_)
             | Command::CancelGraph { .. }
+            | Command::RetryGraph(_)
             | Command::ResumeGraph { .. } => unreachable!("{command:?} was upgraded"),
             Command::DefineTool(tool) => Ok(self.define_tool(tool)),
             Command::Lease(command) => self.lease(command),
@@ -171,7 +175,7 @@ impl Step<'_> {
             Command::PauseGraph { graph } => self.pause_graph(*graph),
             Command::Resume { graph, deadlines } => self.resume_graph(*graph, *deadlines),
             Command::Restore(RestoreCommand::PreviousLease { ttl }) => Ok(self.wait_for_previous_lease(*ttl)),
-            Command::RetryGraph(retry) => self.retry_graph(retry),
+            Command::Retry(retry) => self.retry_graph(retry),
             Command::RemoveGraph { graph, dedupe_window } => self.remove_graph(*graph, *dedupe_window),
             Command::Decide(decision) => self.decide(decision),
             Command::Register(registration) => self.register(registration),

@@ -16,6 +16,7 @@ mod outcome;
 mod request;
 mod resources;
 mod restore;
+mod retry;
 mod schedule;
 
 use std::sync::Arc;
@@ -44,6 +45,7 @@ pub use outcome::{Outcome, Refusal};
 pub use request::RequestCommand;
 pub use resources::ResourceCommand;
 pub use restore::{Activation, PassedDeadlines, RestoreCommand};
+pub use retry::{NewRevision, RetryCommand};
 pub use schedule::ScheduleCommand;
 
 /// One change to the state. Commands refer to graphs and foragers by number, and by name only where a number may not
@@ -206,6 +208,7 @@ pub enum Command {
     /// A command about tokens, revoked foragers or authorship. Needs feature level 2.
     Access(AccessCommand),
     /// Runs a finished graph again, keeping the results of succeeded instances. Needs feature level 2.
+    #[deprecated(since = "0.3.0", note = "use `Command::Retry`")]
     RetryGraph(Retry),
     /// Changes a schedule or starts one of its runs. Needs feature level 2.
     Schedule(ScheduleCommand),
@@ -246,6 +249,8 @@ pub enum Command {
     Backup(BackupCommand),
     /// A change of the archive. Needs feature level 3.
     Archive(Box<ArchiveCommand>),
+    /// Runs a finished graph again, keeping the results that still hold. Needs feature level 2.
+    Retry(Box<RetryCommand>),
 }
 
 impl Command {
@@ -269,6 +274,13 @@ impl Command {
             Self::SubmitBatch(graphs) => graphs,
             _ => self.scheduled_graph().map_or(&[], std::slice::from_ref),
         }
+    }
+
+    /// The new document of a revision, with the command that carries it.
+    #[doc(hidden)]
+    pub fn revision(&self) -> Option<(&RetryCommand, &GraphSource)> {
+        let Self::Retry(retry) = self else { return None };
+        Some((retry, retry.source()?))
     }
 
     /// Merges `next` into this command if it is the same report for the adjacent attempts. Returns whether it did. The

@@ -1,7 +1,7 @@
 //! Keeps the commands and functions of earlier releases working.
 //!
 //! Format versions 1 and 2 have three commands that define a tool. They define a schedule without a bundle, cancel and
-//! resume a graph without a choice, end a drill without results, and mark a permanent failure by a prefix in its
+//! resume a graph without a choice, retry one from a single node, end a drill without results, and mark a permanent failure by a prefix in its
 //! message. These forms are upgraded when they are applied. A current command is stored in the oldest form that can
 //! express it.
 
@@ -16,7 +16,8 @@ use antfarm_model::{
 };
 
 use crate::command::{
-    AttemptOutcome, Command, DrillCommand, Entry, GraphSource, LeaseCommand, LimitedTool, ScheduleCommand,
+    AttemptOutcome, Command, DrillCommand, Entry, GraphSource, LeaseCommand, LimitedTool, Retry, RetryCommand,
+    ScheduleCommand,
 };
 use crate::machine::State;
 use crate::state::{AttemptHistory, GraphRecord, Instance, RestorePlan, Tool};
@@ -60,6 +61,7 @@ impl Command {
             Self::Schedule(ScheduleCommand::Put(definition)) => {
                 Self::Schedule(ScheduleCommand::Define { definition: Arc::clone(definition), bundle: None })
             }
+            &Self::RetryGraph(retry) => retry.into(),
             &Self::CancelGraph { graph } => Self::Cancel { graph, cleanup: None },
             &Self::ResumeGraph { graph } => Self::Resume { graph, deadlines: None },
             &Self::Drill(DrillCommand::End { id, outcome }) => {
@@ -90,6 +92,10 @@ impl Command {
             Self::Schedule(ScheduleCommand::Define { definition, bundle: None }) => {
                 Self::Schedule(ScheduleCommand::Put(Arc::clone(definition)))
             }
+            Self::Retry(retry) if retry.revision.is_none() && retry.from.len() <= 1 => {
+                let RetryCommand { graph, run, ref from, repeat_irrevocable, revision: _ } = **retry;
+                Self::RetryGraph(Retry { graph, run, from: from.first().copied(), repeat_irrevocable })
+            }
             &Self::Cancel { graph, cleanup: None } => Self::CancelGraph { graph },
             &Self::Resume { graph, deadlines: None } => Self::ResumeGraph { graph },
             Self::Drill(DrillCommand::Finish { id, outcome, results }) if results.is_empty() => {
@@ -97,6 +103,13 @@ impl Command {
             }
             _ => return Cow::Borrowed(self),
         })
+    }
+}
+
+impl From<Retry> for Command {
+    fn from(Retry { graph, run, from, repeat_irrevocable }: Retry) -> Self {
+        let from = from.into_iter().collect();
+        Self::Retry(Box::new(RetryCommand { graph, run, from, repeat_irrevocable, revision: None }))
     }
 }
 

@@ -76,6 +76,8 @@ pub enum Rule {
     RetryGuards,
     /// Nodes may have `when: any_succeeded`.
     AnySucceeded,
+    /// A graph can be revised, and the state holds the values of its parameters for that.
+    Revisions,
 }
 
 impl Rule {
@@ -113,6 +115,7 @@ impl Rule {
             | Self::Secrets
             | Self::AttemptDetails
             | Self::RetryGuards
+            | Self::Revisions
             | Self::AnySucceeded => FeatureLevel::V4,
         }
     }

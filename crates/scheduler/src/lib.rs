@@ -36,7 +36,8 @@ pub use apply::{Draft, Drafts};
 pub use collections::{Chunked, Garbage};
 pub use command::{
     AccessCommand, AccessEvent, Activation, AttemptOutcome, CodecError, Command, Decision, DrillCommand, Entry, Event,
-    GraphSource, LeaseCommand, LimitedTool, Outcome, Refusal, Registration, Retry, ScheduleCommand, Verdict,
+    GraphSource, LeaseCommand, LimitedTool, NewRevision, Outcome, Refusal, Registration, Retry, RetryCommand,
+    ScheduleCommand, Verdict,
 };
 pub use compat::{Standing, Story, ToolStanding};
 pub use decide::{
@@ -59,12 +60,16 @@ pub use storage::{LoadError, Snapshot};
 
 // The following exports are for Antfarm's own crates, and may change in any release.
 #[doc(hidden)]
+pub use apply::RetryBasis;
+#[doc(hidden)]
 pub use command::{
     ArchiveCommand, BackupCommand, Blocker, BlockerState, FilesCommand, FlowCommand, PassedDeadlines, RequestCommand,
     ResourceCommand, RestoreCommand,
 };
 #[doc(hidden)]
-pub use decide::{Evaluated, Evaluations, Growth, ItemKeys, Room, assign_exhaustively};
+pub use decide::{
+    Evaluated, Evaluations, Growth, ItemKeys, RetryAction, RetryPreview, RetryStep, Room, assign_exhaustively,
+};
 #[doc(hidden)]
 pub use explain::{FlowReason, Shortage};
 #[doc(hidden)]
@@ -77,7 +82,7 @@ pub use machine::{Pending, Subjects};
 pub use state::{
     ApprovalAnswer, ArchiveRoot, BackupRecord, Backups, Child, ConditionState, DrillHistory, DrillResult, DrillRun,
     ForagerCapacity, Observed, PlacedInput, Predecessor, Request, RequestAnswer, RequestCounts, RequestError,
-    RequestId, Reservation, RestorePause, Stage, StoredBundle, TokenChange, Tool, UsageTotals,
+    RequestId, Reservation, RestorePause, RetryReason, Revision, Stage, StoredBundle, TokenChange, Tool, UsageTotals,
 };
 #[doc(hidden)]
 pub use storage::Loader;

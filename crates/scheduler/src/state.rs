@@ -27,6 +27,7 @@ mod resources;
 mod restore;
 mod result_index;
 mod retry;
+mod revision;
 mod schedule;
 mod settings;
 mod shape;
@@ -83,7 +84,10 @@ pub use resources::{ForagerCapacity, Observed, Reservation, UsageTotals};
 pub(crate) use restore::{Activated, Restore, RestoredGraph, RestoredRecord};
 pub use restore::{Predecessor, RestorePause, RestorePlan};
 pub(crate) use result_index::ResultIndex;
-pub(crate) use retry::{PlannedNode, RetryPlan, Scope};
+pub use retry::RetryReason;
+pub(crate) use retry::{PlannedNode, RetryPlan, Scope, Starts};
+pub use revision::Revision;
+pub(crate) use revision::{Carried, CompileChild, Moved, Moves, Renumbering};
 pub use schedule::{
     Advance, Run, RunKind, RunOutcome, RunRecord, RunTotals, ScheduleEvent, ScheduleRecord, SkipReason, Times,
 };

@@ -6,4 +6,5 @@ mod snapshot;
 
 pub use codec::decode_graph;
 pub(crate) use codec::encode_workflow;
+pub(crate) use codec::{RevisedChildren, decode_revision, encode_revision};
 pub use snapshot::{LoadError, Loader, Snapshot};

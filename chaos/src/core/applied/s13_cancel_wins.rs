@@ -13,7 +13,7 @@ pub(super) fn check(applied: &Applied) -> Result<(), Violation> {
         if let Command::Cancel { graph, cleanup: _ } = command {
             cancelled.entry(*graph).or_insert(index);
         }
-        if let Command::RetryGraph(retry) = command
+        if let Command::Retry(retry) = command
             && applied.retries().any(|retried| retried == (index, retry.graph))
         {
             cancelled.remove(&retry.graph);

@@ -42,7 +42,7 @@ impl World {
     pub(super) fn retry(&mut self) {
         if let Some(graph) = self.any_graph(|graph| graph.finished_at.is_some()) {
             let (run, from) = (1 + u32::from(self.random.percent(40)), self.random.percent(30).then_some(NodeNo(0)));
-            self.propose_anywhere(&[Command::RetryGraph(Retry { graph, run, from, repeat_irrevocable: true })]);
+            self.propose_anywhere(&[Command::from(Retry { graph, run, from, repeat_irrevocable: true })]);
         }
     }
 

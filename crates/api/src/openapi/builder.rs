@@ -65,17 +65,20 @@ impl<'a> Builder<'a> {
     /// Adds the parameters of a submission by hand, because their names depend on the graph.
     pub(super) fn submit_query(&mut self) -> &mut Self {
         let name = json!({"type": "string", "pattern": "^[A-Za-z0-9][A-Za-z0-9._-]{0,127}$"});
-        self.parameters.extend([
-            json!({"name": "id", "in": "query", "description": "Replaces the document's id.", "schema": name}),
-            json!({
-                "name": "param.NAME", "in": "query", "schema": String::schema(),
-                "description": "Sets the graph's parameter NAME. The value takes the type of its default.",
-            }),
-            json!({
-                "name": "Antfarm-Wait", "in": "header", "schema": String::schema(), "example": "200ms",
-                "description": "Delays the response until the graph finishes, for this long and at most 200ms.",
-            }),
-        ]);
+        let id = json!({"name": "id", "in": "query", "description": "Replaces the document's id.", "schema": name});
+        self.parameters.push(id);
+        self.param_query().parameters.push(json!({
+            "name": "Antfarm-Wait", "in": "header", "schema": String::schema(), "example": "200ms",
+            "description": "Delays the response until the graph finishes, for this long and at most 200ms.",
+        }));
+        self
+    }
+
+    pub(super) fn param_query(&mut self) -> &mut Self {
+        self.parameters.push(json!({
+            "name": "param.NAME", "in": "query", "schema": String::schema(),
+            "description": "Sets the graph's parameter NAME. The value takes the type of its default.",
+        }));
         self
     }
 
@@ -108,6 +111,11 @@ impl<'a> Builder<'a> {
         let schema = self.components.add::<T>();
         self.body_as(JSON, &schema).object["requestBody"]["required"] =
             json!(T::schema())["required"].is_array().into();
+        self
+    }
+
+    pub(super) fn optional_body(&mut self) -> &mut Self {
+        self.object["requestBody"]["required"] = false.into();
         self
     }
 

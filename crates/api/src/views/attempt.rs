@@ -3,7 +3,7 @@
 use antfarm_model::failure_cause;
 use serde::{Deserialize, Serialize};
 
-use super::OutputsView;
+use super::{OutputsView, Revision};
 use crate::{AttemptState, Verdict};
 
 /// One attempt to run an instance.
@@ -42,6 +42,9 @@ pub struct Attempt {
     /// What the forager observed about the program. It needs feature level 4, and a forager and keeper from 0.3.0.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub details: Option<AttemptDetails>,
+    /// The revision that the attempt ran; omitted for the submitted document.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub revision: Option<Revision>,
 }
 
 /// What a forager observed about a program, apart from its usage.

@@ -3,13 +3,13 @@
 use antfarm_model::failure_cause;
 use serde::{Deserialize, Serialize};
 
-use super::{GraphFlowView, is_default};
+use super::{GraphFlowView, ParamValues, RetryPlan, Revision, is_default};
 use crate::{GraphState, InstanceState, OnDeadline, OnFailure};
 
 /// A submitted graph.
 ///
-/// Only the response to a read of one graph has the fields `submitted_by`, `max_parallel`, `masked_results`, `bundle`
-/// and `archived`, and the whole `flow`.
+/// Only the response to a read of one graph has the fields `submitted_by`, `max_parallel`, `masked_results`, `bundle`,
+/// `params` and `archived`, and the whole `flow`.
 #[derive(Debug, Clone, PartialEq, Default, Serialize, Deserialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema))]
 #[non_exhaustive]
@@ -49,6 +49,13 @@ pub struct Graph {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[cfg_attr(test, schema(nullable = false))]
     pub run: Option<u32>,
+    /// The documents that have replaced the submitted one. Only in the response to a read or a retry.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub revisions: Vec<Revision>,
+    /// Each parameter with the text that was given for it, or null if it took its default. Needs feature level 4.
+    #[serde(default, skip_serializing_if = "is_default")]
+    #[cfg_attr(test, schema(value_type = std::collections::BTreeMap<String, Option<String>>, required = false))]
+    pub params: ParamValues,
     /// The maximum number of concurrently open attempts, if the graph has a limit.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub max_parallel: Option<u32>,
@@ -110,6 +117,9 @@ pub struct GraphRetry {
     /// Whether this request started the current run. False if an earlier request started it, or if the graph has
     /// succeeded.
     pub new: bool,
+    /// What the run keeps and runs. Omitted by `POST /v1/graphs/{id}/retry`, and for a repeated request.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub plan: Option<RetryPlan>,
 }
 
 /// One page of graphs.

@@ -161,7 +161,7 @@ fn sub_graphs(trial: &mut Trial, n: u32) {
         });
     }
     trial.expect(Failed, 2);
-    trial.apply(vec![Command::RetryGraph(Retry { graph: GRAPH, run: 1, from: None, repeat_irrevocable: false })]);
+    trial.apply(vec![Command::from(Retry { graph: GRAPH, run: 1, from: None, repeat_irrevocable: false })]);
     trial.expect(Ready, 1);
 }
 
@@ -183,7 +183,7 @@ fn failure_handler(trial: &mut Trial, n: u32) {
 
 fn graph_retry(trial: &mut Trial, n: u32) {
     failure(trial, Continue, 1, n, |at| after(at, at - 1));
-    trial.apply(vec![Command::RetryGraph(Retry { graph: GRAPH, run: 1, from: None, repeat_irrevocable: false })]);
+    trial.apply(vec![Command::from(Retry { graph: GRAPH, run: 1, from: None, repeat_irrevocable: false })]);
     trial.expect(Ready, 1);
 }
 

@@ -4,9 +4,9 @@ mod change;
 mod list;
 mod results;
 mod resume;
-mod retry;
+pub(super) mod retry;
 mod show;
-mod wait;
+pub(super) mod wait;
 
 use clap::{Args, Subcommand};
 

@@ -37,7 +37,8 @@ const DEBUGGING_HINT: &str = "\
   `antfarm node explain GRAPH/NODE` and `antfarm node logs GRAPH/NODE`";
 
 /// The advice for a graph that had already finished in the cluster of `--dir`.
-const RERUN_HINT: &str = "to run it under a new id, add --unique (that repeats what has succeeded)";
+const RERUN_HINT: &str = "to run it under a new id, add --unique (that repeats what has succeeded); to continue it \
+    after a fix, start the cluster without --exec and run `antfarm graph retry ID --with FILE`";
 
 /// Attempts are counted only for graphs with at most this many instances.
 const MAX_COUNTED: u32 = 20_000;

@@ -3,9 +3,10 @@
 use std::path::Path;
 
 use antfarm_client::api::ProblemType;
-use antfarm_client::views::WarningView;
+use antfarm_client::api::requests::RunOptions;
+use antfarm_client::views::{Graph, GraphRetry, WarningView};
 use antfarm_client::{Client, ClientError, SubmitOptions, SubmittedGraph, view};
-use antfarm_model::document::{self, ReadOptions, ScheduleFile, Tree};
+use antfarm_model::document::{self, GIVEN_PARAMS_KEY, ReadOptions, ScheduleFile, Tree};
 use antfarm_model::{Fault, GraphDefinition, Limits, Name, NodeDefinition};
 use clap::ValueEnum;
 
@@ -91,6 +92,22 @@ impl Submission {
         Ok(Self { text: Some(source.bytes), ..checked })
     }
 
+    /// Reads and validates the next document of `graph`. Parameters that `options` lacks keep their values.
+    pub(crate) fn read_revision(path: &Path, graph: &Graph, mut options: ReadOptions) -> anyhow::Result<Self> {
+        let Source { name, bytes } = Source::read(path)?;
+        if ScheduleFile::is_schedule(&bytes, &Limits::default(), options.format) {
+            return Err(Stop::refused(format!(
+                "{name} is a schedule, not a graph; use `antfarm schedule apply`, then `antfarm schedule rerun`"
+            )));
+        }
+        options.id = Some(Name::new(&graph.id)?);
+        options.includes =
+            document::Includes::of_document(&bytes, &LOCAL_LIMITS, options.format, &mut source::beside(path));
+        document::keep_params(&bytes, &LOCAL_LIMITS, &graph.params, &mut options);
+        let checked = Self::checked(path, &name, &bytes, options)?;
+        Ok(Self { text: Some(bytes), ..checked })
+    }
+
     /// Whether the graph has `files`, which must be packed before it is sent.
     pub(crate) fn has_files(&self) -> bool {
         self.selection.is_some()
@@ -110,26 +127,60 @@ impl Submission {
     /// Submits the graph with its bundle; retries are safe, because submission is idempotent. Adds positions in the file
     /// to the cluster's validation errors.
     pub(crate) async fn send(&self, client: &Client) -> anyhow::Result<SubmittedGraph> {
-        let kind = if self.is_ndjson { "application/x-ndjson" } else { "application/json" };
         let options = view!(SubmitOptions { bundle: self.bundle.as_ref().map(|bundle| bundle.digest) });
-        let submit = || client.submit_graph_with(self.body.clone(), kind, options);
-        let sent = match &self.bundle {
-            None => submit().await,
-            Some(Packed { digest, archive, .. }) => client.with_bundle(*digest, archive.clone(), submit).await,
+        let submit = || async {
+            match client.submit_graph_with(self.body_with_params(), self.media_type(), options).await {
+                // Release 0.1.0 refuses fields that start with `x-`.
+                Err(ClientError::Refused(problem)) if problem.faults.iter().any(|it| it.path == GIVEN_PARAMS_KEY) => {
+                    client.submit_graph_with(self.body.clone(), self.media_type(), options).await
+                }
+                answer => answer,
+            }
         };
-        match sent {
+        match self.with_bundle(client, submit).await {
             Ok(submitted) => Ok(submitted),
             Err(ClientError::Refused(mut problem))
                 if self.has_files() && problem.problem_type() == ProblemType::Conflict =>
             {
-                problem.detail +=
-                    "; changing one of its `files` also makes another graph, and --unique gives it a new id";
+                problem.detail += "; changing one of its `files` also makes another graph";
                 Err(ClientError::Refused(problem).into())
             }
-            Err(error) => {
-                let error = or_too_old(error, &self.graph, client).await;
-                Err(error_positions::with_positions(&self.file, self.tree().as_ref(), error))
-            }
+            Err(error) => Err(self.with_positions(or_too_old(error, &self.graph, client).await)),
+        }
+    }
+
+    /// Continues the graph of the same id with this document and its bundle.
+    pub(crate) async fn revise(&self, client: &Client, options: &RunOptions) -> Result<GraphRetry, ClientError> {
+        let (id, bundle) = (self.graph.id.as_str(), self.bundle.as_ref().map(|bundle| bundle.digest));
+        let revise = || client.revise_graph(id, (self.body_with_params(), self.media_type()), bundle, options);
+        self.with_bundle(client, revise).await
+    }
+
+    /// Adds positions in the file to the cluster's validation errors.
+    pub(crate) fn with_positions(&self, error: ClientError) -> anyhow::Error {
+        error_positions::with_positions(&self.file, self.tree().as_ref(), error)
+    }
+
+    async fn with_bundle<T, F: Future<Output = Result<T, ClientError>>>(
+        &self,
+        client: &Client,
+        request: impl Fn() -> F,
+    ) -> Result<T, ClientError> {
+        match &self.bundle {
+            None => request().await,
+            Some(Packed { digest, archive, .. }) => client.with_bundle(*digest, archive.clone(), request).await,
+        }
+    }
+
+    const fn media_type(&self) -> &'static str {
+        if self.is_ndjson { "application/x-ndjson" } else { "application/json" }
+    }
+
+    /// The body with a record of the parameters that it has substituted, for a later revision.
+    fn body_with_params(&self) -> String {
+        match self.body.strip_prefix('{').filter(|_| !self.graph.params.is_empty()) {
+            Some(fields) => format!("{{\"{GIVEN_PARAMS_KEY}\":{},{fields}", serde_json::json!(self.graph.params)),
+            None => self.body.clone(),
         }
     }
 
@@ -183,7 +234,9 @@ impl Submission {
             let params = if self.options.params.is_empty() { "" } else { " (with the same --param options)" };
             format!("run it again: antfarm submit --id {next} {file}{params}")
         } else {
-            format!("retry it:     antfarm graph retry {id} (a new id would repeat what has succeeded)")
+            format!(
+                "retry it:     antfarm graph retry {id} (a new id would repeat what has succeeded)\n  after a fix:  antfarm graph retry {id} --with {file}"
+            )
         }
     }
 

@@ -27,10 +27,15 @@ pub(crate) fn of(reference: &str, graph: &Graph) -> String {
     match graph.state.as_str() {
         "succeeded" => hints.push(format!("its results:  antfarm graph results {id}")),
         "failed" if let Some(node) = flow.out_of_memory.first() => {
-            hints.push(format!("fix it:       raise resources.memory of {node}, and submit with --id {}", next_id(id)));
+            hints.push(format!(
+                "fix it:       raise resources.memory of {node}, then: antfarm graph retry {id} --with FILE"
+            ));
         }
         "failed" | "expired" | "cancelled" if graph.finished_at.is_some() => {
             hints.push(format!("retry it:     antfarm graph retry {id}"));
+            hints.extend(
+                (graph.state != "cancelled").then(|| format!("after a fix:  antfarm graph retry {id} --with FILE")),
+            );
         }
         "paused" => hints.push(format!("resume it:    antfarm graph resume {id}")),
         "running" if nodes.ready > 0 => {

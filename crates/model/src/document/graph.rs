@@ -30,10 +30,10 @@ use super::errors::Errors;
 use super::fields::{DEFAULT_FIELDS, Fields};
 use super::path::Path;
 use super::place::{Place, parsed};
-use super::{MAX_LIMIT, ReadOptions, Tree, expansion, lint, read};
+use super::{MAX_LIMIT, ReadOptions, Tree, expansion, given_params, lint, read};
 use crate::{
-    Backoff, ContentDigest, Fault, GraphDefinition, Limits, Name, NodeNo, OnCancel, OnDeadline, OnFailure, Resources,
-    SecretNames, Span,
+    Backoff, ContentDigest, Fault, GivenParams, GraphDefinition, Limits, Name, NodeNo, OnCancel, OnDeadline, OnFailure,
+    Resources, SecretNames, Span,
 };
 use args::ArgsCompiler;
 use declared::Declarations;
@@ -59,22 +59,21 @@ pub fn read_graph(bytes: &[u8], limits: &Limits, options: &ReadOptions) -> Resul
 }
 
 /// Like [`read_graph`], but also returns warnings about text that is valid but probably not meant. They are in addition
-/// to [`GraphDefinition::warnings`].
+/// to [`GraphDefinition::warnings`]. Only this function sets [`GraphDefinition::params`].
 #[doc(hidden)]
 pub fn read_graph_with_warnings(
     bytes: &[u8],
     limits: &Limits,
     options: &ReadOptions,
 ) -> Result<(GraphDefinition, Vec<Fault>), Vec<Fault>> {
-    let (mut warnings, conditions) = (Vec::new(), &Conditions::default());
+    let (mut warnings, mut params, conditions) = (Vec::new(), GivenParams::new(), &Conditions::default());
     let (tree, errors) = expanded(bytes, limits, options, conditions, |written, tags| {
         warnings = lint::warnings(written, &[], tags, conditions);
+        params = given_params::of(written, options);
     })?;
     let locate = |errors| options.includes.locate_all(errors);
-    Ok((
-        compile(&tree, limits, Bundle::Submitted(options.bundle), conditions, errors).map_err(locate)?,
-        locate(warnings),
-    ))
+    let graph = compile(&tree, limits, Bundle::Submitted(options.bundle), conditions, errors).map_err(locate)?;
+    Ok((GraphDefinition { params, ..graph }, locate(warnings)))
 }
 
 /// Returns the tree that [`graph_with`](super::graph_with) compiles, with aliases, parameters and the id resolved.
@@ -193,7 +192,15 @@ fn compile_nested(
     })?;
     let (on_failure, on_deadline, on_cancel) =
         (on_failure.unwrap_or_default(), on_deadline.unwrap_or_default(), on_cancel.unwrap_or_default());
-    Some(GraphDefinition { id: id?, on_failure, on_deadline, max_parallel, bundle, on_cancel, result, nodes })
+    Some(GraphDefinition {
+        on_failure,
+        on_deadline,
+        max_parallel,
+        bundle,
+        on_cancel,
+        result,
+        ..GraphDefinition::new(id?, nodes)
+    })
 }
 
 /// The graph's `defaults`, which apply to nodes that omit these fields.

@@ -317,7 +317,7 @@ impl DispatchPass<'_> {
         }
         let (graph, node) = (self.state.graph(id.instance.graph)?, id.instance.node);
         let mut item_key = None;
-        if graph.has_item_keys(node) {
+        if graph.has_computed_keys(node) {
             item_key = self.item_keys.key(graph, node, id.instance.index).map(Into::into);
             if item_key.is_none() {
                 return Some(Delivery::Waiting);

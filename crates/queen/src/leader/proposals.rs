@@ -190,6 +190,7 @@ fn size_of_command(command: &Command) -> usize {
             results.iter().map(|result| size_of_val(result) + result.name.as_str().len() + result.detail.len()).sum()
         }
         Command::Schedule(command) => command.size(),
+        Command::Retry(command) => command.size(),
         Command::Files(command) => command.size(),
         Command::Archive(command) => command.size(),
         Command::Flow(command) => command.size(),

@@ -9,11 +9,12 @@ use std::sync::Arc;
 
 use antfarm_model::{GraphDefinition, NodeNo};
 
+use super::revise::{Prepared, RetryBasis};
 use crate::collections::{Chunked, Garbage};
-use crate::command::Refusal;
+use crate::command::{Refusal, RetryCommand};
 use crate::index::Roots;
 use crate::state::{Counts, Gate, Instance, InstanceState, NodeProgress, Outline, Shape};
-use crate::storage::decode_graph;
+use crate::storage::{RevisedChildren, decode_revision};
 
 /// A decoded graph, or the reason why its bytes are invalid.
 #[derive(Debug)]
@@ -41,11 +42,15 @@ pub(crate) struct Content {
     /// such as `when` or `for_each`.
     pub(crate) later: Vec<NodeNo>,
     pub(crate) gates: Chunked<Gate>,
+    pub(crate) children: RevisedChildren,
 }
 
-/// The drafts for an entry's submissions.
+/// The drafts for an entry's submissions and revisions.
 #[derive(Debug, Default)]
-pub struct Drafts(VecDeque<Draft>);
+pub struct Drafts {
+    graphs: VecDeque<Draft>,
+    revisions: Vec<(Vec<Arc<[u8]>>, Box<Prepared>)>,
+}
 
 impl Draft {
     /// Decodes the graph from the concatenation of `parts`. O(n log n).
@@ -61,24 +66,34 @@ impl Draft {
     pub(crate) fn into_content(self) -> Result<Content, Refusal> {
         *self.content
     }
+}
 
-    /// Whether the draft was decoded from the same allocations as `parts`. The bytes are immutable, so comparing
-    /// pointers suffices.
-    fn is_of(&self, parts: &[Arc<[u8]>]) -> bool {
-        self.parts.len() == parts.len() && self.parts.iter().zip(parts).all(|(own, other)| Arc::ptr_eq(own, other))
-    }
+/// Whether both lists have the same allocations. The bytes are immutable, so comparing pointers suffices.
+fn are_same(own: &[Arc<[u8]>], others: &[Arc<[u8]>]) -> bool {
+    own.len() == others.len() && own.iter().zip(others).all(|(own, other)| Arc::ptr_eq(own, other))
 }
 
 impl Drafts {
     /// Adds a draft.
     pub fn add(&mut self, draft: Draft) {
-        self.0.push_back(draft);
+        self.graphs.push_back(draft);
+    }
+
+    /// Builds the record that `command` will make from its new document, unless the graph changes first. O(n log n).
+    #[doc(hidden)]
+    pub fn add_revision(&mut self, basis: RetryBasis, command: &RetryCommand, Draft { parts, content }: Draft) {
+        self.revisions.push((parts, Box::new(basis.prepare(command, *content))));
     }
 
     /// Removes and returns the draft that was decoded from `parts`, if any. O(1) in the order of `add`.
     pub(crate) fn take(&mut self, parts: &[Arc<[u8]>]) -> Option<Draft> {
-        let at = self.0.iter().position(|draft| draft.is_of(parts))?;
-        self.0.remove(at)
+        let at = self.graphs.iter().position(|draft| are_same(&draft.parts, parts))?;
+        self.graphs.remove(at)
+    }
+
+    pub(crate) fn take_revision(&mut self, parts: &[Arc<[u8]>]) -> Option<Prepared> {
+        let at = self.revisions.iter().position(|(own, _)| are_same(own, parts))?;
+        Some(*self.revisions.remove(at).1)
     }
 }
 
@@ -86,9 +101,9 @@ impl Content {
     fn read(bytes: &[u8]) -> Result<Self, Refusal> {
         // Decoding cannot meet an unknown format version: `Entry::check_supported` would have stopped the replica
         // first.
-        let graph = decode_graph(bytes)?;
+        let (graph, children) = decode_revision(bytes)?;
         graph.check_sound().map_err(Refusal::UnsoundGraph)?;
-        Ok(Self::of(graph))
+        Ok(Self { children, ..Self::of(graph) })
     }
 
     fn of(graph: GraphDefinition) -> Self {
@@ -112,7 +127,7 @@ impl Content {
         }
         let roots = Roots::of(&outline, &ready);
         let gates = Gate::all(shape);
-        Self { digest, outline, counts, progress, instances, ready, roots, later, gates }
+        Self { digest, outline, counts, progress, instances, ready, roots, later, gates, children: Vec::new() }
     }
 
     /// Resets all instances to waiting, for a graph with more root nodes than one log entry may make ready. O(chunks).

@@ -8,7 +8,7 @@ use super::{Answer, Step};
 use crate::command::{Event, Refusal};
 use crate::index::Timer;
 use crate::levels::Rule;
-use crate::state::{Reply, Tombstone};
+use crate::state::{Reply, Shape, Tombstone};
 
 impl Step<'_> {
     pub(super) fn remove_graph(&mut self, graph: GraphNo, dedupe_window: Span) -> Answer {
@@ -18,13 +18,7 @@ impl Step<'_> {
             return Err(Refusal::GraphActive);
         }
         let record = self.state.core.graphs.remove(&graph).ok_or(Refusal::UnknownGraph)?;
-        for tool in record.shape().tools() {
-            if let Some(used) = self.state.core.tools.get_mut(&tool.tool) {
-                used.users = used.users.saturating_sub(1);
-            }
-            self.drop_tool_if_unused(tool.tool);
-        }
-        self.release_bundle(record.shape().bundle());
+        self.release_tools_and_bundle(record.shape());
         let id = record.shape().graph().id.clone();
         let until = self.elapsed().plus(dedupe_window);
         self.state.index.graphs.remove(&id);
@@ -35,5 +29,16 @@ impl Step<'_> {
         self.state.removed.push(record);
         self.emit(Event::GraphRemoved { graph, id });
         Ok(Reply::Done)
+    }
+
+    /// Undoes [`Step::use_tools_and_bundle`].
+    pub(super) fn release_tools_and_bundle(&mut self, shape: &Shape) {
+        for tool in shape.tools() {
+            if let Some(used) = self.state.core.tools.get_mut(&tool.tool) {
+                used.users = used.users.saturating_sub(1);
+            }
+            self.drop_tool_if_unused(tool.tool);
+        }
+        self.release_bundle(shape.bundle());
     }
 }

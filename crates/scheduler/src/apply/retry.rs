@@ -1,74 +1,60 @@
-//! `RetryGraph`: resets the unsuccessful instances of a finished graph, and starts the graph again.
+//! `Retry`: resets the unsuccessful instances of a finished graph, and starts the graph again.
 
-use std::cmp::Ordering;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use antfarm_model::{GraphNo, NodeNo, When};
+use antfarm_model::{GraphNo, Name, NodeNo, When};
 use antfarm_planted::{Bug, planted};
 
 use super::{Answer, Step};
-use crate::command::{Event, Refusal, Retry};
+use crate::command::{Event, Refusal, RetryCommand};
 use crate::levels::Rule;
 use crate::machine::State;
 use crate::state::{
     Anchor, Checkpoint, Child, ChildProgress, ConditionState, Gate, GraphPhase, GraphRecord, GraphState, Instance,
-    InstanceId, InstanceState, Instances, NodeProgress, PlannedNode, Reply, ResultIndex, RetryPlan, Scope, Stage,
+    InstanceId, InstanceState, NodeProgress, PlannedNode, Reply, ResultIndex, RetryPlan, Scope, Shape, Stage, Starts,
     Successor, Task,
 };
 
-/// Maximum number of irrevocable nodes that a refusal lists.
+/// Maximum number of nodes that a refusal lists.
 const MAX_NAMED: usize = 20;
 
 impl Step<'_> {
-    pub(super) fn retry_graph(&mut self, retry: &Retry) -> Answer {
+    pub(super) fn retry_graph(&mut self, retry: &RetryCommand) -> Answer {
+        if let Some(revision) = &retry.revision {
+            return self.revise_graph(retry, revision);
+        }
         let record = self.graph(retry.graph)?;
-        match retry.run.cmp(&record.run) {
-            Ordering::Less if planted(Bug::ResentRetryRuns) => {}
-            Ordering::Less => return Ok(Reply::Retried { new: false }),
-            Ordering::Greater => return Err(Refusal::UnknownRun { current: record.run }),
-            Ordering::Equal => {}
-        }
-        if retry.from.is_some_and(|node| record.shape.node(node).is_none()) {
-            return Err(Refusal::UnknownInstance);
-        }
-        let Some((_, finished)) = record.finished_at else { return Err(Refusal::GraphUnfinished) };
-        if record.state() == GraphState::Succeeded && retry.from.is_none() {
+        let has_succeeded = record.finished_at.is_some() && record.state() == GraphState::Succeeded;
+        let is_resent = retry.run < record.run && !planted(Bug::ResentRetryRuns);
+        if is_resent || (retry.run <= record.run && has_succeeded && retry.from.is_empty()) {
             return Ok(Reply::Retried { new: false });
         }
-        if self.state.open_attempts(retry.graph).next().is_some() {
-            return Err(Refusal::AttemptsStopping);
-        }
-        self.check_overlap(retry.graph)?;
-        let plan = record.retry_plan(retry.from, self.state.feature_level());
+        self.state.check_retry(retry.graph, retry.run, &retry.from)?;
+        let starts = Starts::requested(&record.shape, retry.from.iter().copied());
+        let plan = record.retry_plan(&starts, self.state.feature_level());
         if !retry.repeat_irrevocable {
-            self.state.check_no_repeats(record, &plan.nodes)?;
+            let precedes_restore = self.state.restore_base().is_some_and(|base| record.no.0 < base);
+            let (first, count) = named(&record.shape, &record.repeated_irrevocable(&plan, precedes_restore));
+            if count > 0 {
+                return Err(Refusal::RepeatsIrrevocable { first, count });
+            }
         }
-        self.state.index.finished.remove(&(finished, retry.graph));
-        self.restart(retry.graph, &plan);
+        let (obeys_guards, is_restored) = (self.state.follows(Rule::RetryGuards), self.is_restored(retry.graph));
+        if let Some(record) = self.graph_mut(retry.graph) {
+            reset(record, &plan, obeys_guards, is_restored);
+        }
+        self.begin_run(retry.graph, &plan);
         Ok(Reply::Retried { new: true })
     }
 
-    /// Resets the planned instances without emitting an event for each. Watchers re-read the graph after the single
-    /// graph event.
-    fn restart(&mut self, graph: GraphNo, plan: &RetryPlan) {
-        let (obeys_guards, is_restored) = (self.state.follows(Rule::RetryGuards), self.is_restored(graph));
+    /// Starts a graph whose instances have been reset. Watchers read the graph again after the single graph event.
+    pub(super) fn begin_run(&mut self, graph: GraphNo, plan: &RetryPlan) {
         let State { core, index, garbage, .. } = &mut *self.state;
         let Some(record) = core.graphs.get_mut(&graph).map(Arc::make_mut) else { return };
-        for &PlannedNode { node, scope, is_held } in &plan.nodes {
-            // Each retry decides anew what is held, except for successes that were taken over after a restore.
-            let ends_hold =
-                scope == Scope::All || (obeys_guards && !(is_restored && record.shape.is_irrevocable(node)));
-            if let Some(restored) = record.restored.as_mut().filter(|_| ends_hold) {
-                restored.unreleased.remove(&node);
-            }
-            let unsettled = reset_instances(record, node, scope);
-            if is_held {
-                hold(record, node);
-            }
-            reset_progress(record, node, unsettled);
+        if let Some((_, finished)) = record.finished_at {
+            index.finished.remove(&(finished, graph));
         }
-        plan.discarded.iter().for_each(|child| discard_child(record, *child));
-        plan.resumed.iter().for_each(|child| resume_child(record, *child));
         record.cleaning_up = false;
         Arc::make_mut(&mut record.shape).set_anchor(Anchor {
             submitted_at: record.submitted_at,
@@ -78,7 +64,6 @@ impl Step<'_> {
         if let Some(restored) = &mut record.restored {
             restored.pause = None;
         }
-        record.results = ResultIndex::of(record);
         record.checkpoint = Checkpoint::default();
         (record.phase, record.stopped_by, record.finished_at) = (GraphPhase::Running, None, None);
         record.run = record.run.saturating_add(1);
@@ -93,40 +78,72 @@ impl Step<'_> {
 }
 
 impl State {
-    /// Refuses a retry plan that resets an irrevocable instance which may already have taken effect.
-    fn check_no_repeats(&self, record: &GraphRecord, plan: &[PlannedNode]) -> Result<(), Refusal> {
-        // In a restored graph, any irrevocable instance may have run: the previous cluster may have retried the graph
-        // after the backup.
-        let is_restored = self.restore_base().is_some_and(|base| record.no.0 < base);
-        let is_repeated = |&&PlannedNode { node, scope, .. }: &&PlannedNode| {
-            record.shape.is_irrevocable(node)
-                && (record.distinct_instances(node))
-                    .any(|one| (scope == Scope::All || !one.is_done()) && (is_restored || one.may_have_taken_effect()))
-        };
-        let mut nodes: Vec<NodeNo> = plan.iter().filter(is_repeated).map(|planned| planned.node).collect();
-        if nodes.is_empty() {
-            return Ok(());
+    /// Checks that a graph can be retried now, whatever the retry would run.
+    #[doc(hidden)]
+    pub fn check_retry(&self, graph: GraphNo, run: u32, from: &[NodeNo]) -> Result<(), Refusal> {
+        let record = self.graph(graph).ok_or(Refusal::UnknownGraph)?;
+        if run > record.run {
+            Err(Refusal::UnknownRun { current: record.run })
+        } else if from.iter().any(|node| record.shape.node(*node).is_none()) {
+            Err(Refusal::UnknownInstance)
+        } else if record.finished_at.is_none() {
+            Err(Refusal::GraphUnfinished)
+        } else if self.open_attempts(graph).next().is_some() {
+            Err(Refusal::AttemptsStopping)
+        } else {
+            self.check_overlap(graph)
         }
-        nodes.sort_unstable();
-        let first = nodes.iter().take(MAX_NAMED).filter_map(|node| Some(record.shape.node(*node)?.name())).collect();
-        Err(Refusal::RepeatsIrrevocable { first, count: nodes.len() })
     }
+
+    /// Refuses to retry a scheduled graph while another run of its schedule is active, unless overlap is allowed.
+    fn check_overlap(&self, no: GraphNo) -> Result<(), Refusal> {
+        let is_checked = self.follows(Rule::RetryOverlap) && !planted(Bug::RetryIgnoresOverlap);
+        let Some(id) = self.schedule_of(no).filter(|_| is_checked) else { return Ok(()) };
+        match self.schedule_blockers(id).into_iter().next() {
+            Some(blocker) => Err(Refusal::RunsWouldOverlap { schedule: id.clone(), blocker: Box::new(blocker) }),
+            None => Ok(()),
+        }
+    }
+}
+
+/// The names of the first few nodes, and the number of all.
+pub(super) fn named(shape: &Shape, nodes: &BTreeSet<NodeNo>) -> (Vec<Name>, usize) {
+    (nodes.iter().take(MAX_NAMED).filter_map(|node| Some(shape.node(*node)?.name())).collect(), nodes.len())
+}
+
+/// Resets the planned instances without an event for each.
+pub(super) fn reset(record: &mut GraphRecord, plan: &RetryPlan, obeys_guards: bool, is_restored: bool) {
+    for planned @ &PlannedNode { node, ref scope, is_held, .. } in &plan.nodes {
+        // Each retry decides anew what is held, except for successes that were taken over after a restore.
+        let ends_hold = *scope == Scope::All || (obeys_guards && !(is_restored && record.shape.is_irrevocable(node)));
+        if let Some(restored) = record.restored.as_mut().filter(|_| ends_hold) {
+            restored.unreleased.remove(&node);
+        }
+        let unsettled = reset_instances(record, planned);
+        if is_held {
+            hold(record, node);
+        }
+        reset_progress(record, node, unsettled);
+    }
+    plan.discarded.iter().for_each(|child| discard_child(record, *child));
+    plan.resumed.iter().for_each(|child| resume_child(record, *child));
+    record.results = ResultIndex::of(record);
 }
 
 /// Resets the instances in `scope` to waiting, keeping their attempt history and clearing their failure counts. Returns
 /// the number of instances reset.
-fn reset_instances(record: &mut GraphRecord, node: NodeNo, scope: Scope) -> u32 {
+fn reset_instances(record: &mut GraphRecord, planned @ &PlannedNode { node, ref scope, .. }: &PlannedNode) -> u32 {
     if record.shape.options(node).approval().is_some() {
         // An early answer that was not used stays, unless what it approved is computed again.
         for index in 0..record.instance_count(node) {
             let is_rejected =
                 record.instance(node, index).is_some_and(|it| it.state == InstanceState::Failed && !it.is_done());
-            if (scope == Scope::All && !planted(Bug::AnswerSurvivesRetry)) || is_rejected {
+            if (*scope == Scope::All && !planted(Bug::AnswerSurvivesRetry)) || is_rejected {
                 record.answers.remove(&(node, index));
             }
         }
     }
-    if scope == Scope::All
+    if *scope == Scope::All
         && let Some(expanded) = record.expanded.get(&node).cloned()
     {
         // Discard the expanded instances, because the retry may compute a different list.
@@ -135,12 +152,8 @@ fn reset_instances(record: &mut GraphRecord, node: NodeNo, scope: Scope) -> u32 
         record.expanded.remove(&node);
         return 1;
     }
-    let (all, mut reset) = (record.all_of(node), 0);
-    let runs: Vec<Instances> = match scope {
-        Scope::UnsucceededAnd(_) => all.iter().map(Instances::one).collect(),
-        Scope::Unsucceeded | Scope::All => record.equal_ranges(&all).collect(),
-    };
-    for run in runs {
+    let mut reset = 0;
+    for run in planned.ranges(record) {
         let Some(first) = record.instance(node, run.start).filter(|first| scope.includes(run.start, first)) else {
             continue;
         };

@@ -3,11 +3,9 @@
 use std::sync::Arc;
 
 use antfarm_model::{ContentDigest, GraphNo, LogIndex, Name, Schedule, WallTime};
-use antfarm_planted::{Bug, planted};
 
 use super::{Answer, Step};
 use crate::command::{Event, GraphSource, Refusal, ScheduleCommand};
-use crate::levels::Rule;
 use crate::machine::State;
 use crate::state::{
     Advance, Pause, Queued, Reply, Run, RunKind, RunOutcome, RunRecord, ScheduleEvent, ScheduleRecord, SkipReason,
@@ -220,16 +218,6 @@ impl Step<'_> {
         let has_finished = self.state.graph(no).is_some_and(|graph| graph.finished_at.is_some());
         if has_finished && self.state.index.open_attempts.open_of(no) == 0 {
             self.update_run(no);
-        }
-    }
-
-    /// Refuses to retry a scheduled graph while another run of its schedule is active, unless overlap is allowed.
-    pub(super) fn check_overlap(&self, no: GraphNo) -> Result<(), Refusal> {
-        let is_checked = self.state.follows(Rule::RetryOverlap) && !planted(Bug::RetryIgnoresOverlap);
-        let Some(id) = self.state.schedule_of(no).filter(|_| is_checked) else { return Ok(()) };
-        match self.state.schedule_blockers(id).into_iter().next() {
-            Some(blocker) => Err(Refusal::RunsWouldOverlap { schedule: id.clone(), blocker: Box::new(blocker) }),
-            None => Ok(()),
         }
     }
 

@@ -46,7 +46,7 @@ impl Step<'_> {
         Ok(Reply::BatchSubmitted { created })
     }
 
-    fn decode(&mut self, parts: Vec<Arc<[u8]>>) -> Result<Content, Refusal> {
+    pub(super) fn decode(&mut self, parts: Vec<Arc<[u8]>>) -> Result<Content, Refusal> {
         self.drafts.take(&parts).unwrap_or_else(|| Draft::read(parts)).into_content()
     }
 
@@ -64,7 +64,7 @@ impl Step<'_> {
     fn find_duplicate(&self, content: &Content) -> Result<Option<Reply>, Refusal> {
         let id = &content.shape().graph().id;
         if let Some(existing) = self.state.graph_named(id.as_str()) {
-            return if existing.digest == content.digest {
+            return if existing.has_had(&content.digest) {
                 Ok(Some(Reply::Submitted { graph: existing.no, new: false }))
             } else {
                 Err(Refusal::GraphConflict(id.clone()))
@@ -100,26 +100,15 @@ impl Step<'_> {
         if !at_once {
             content.withhold_roots(&mut self.state.garbage);
         }
-        let Content { digest, outline, counts, progress, instances, ready, roots, later, gates } = content;
+        let Content { digest, outline, counts, progress, instances, ready, roots, later, gates, children: _ } = content;
         let state = &mut *self.state;
-        // Only the shell tool can have a manifest before it has a tool number. That tool gets the next free number.
-        let unnumbered = |name: &str| Some(ToolUse::new(state.core.next_tool, state.manifest(name)?));
-        let mut shape =
-            outline.using(|name| state.tool_use(name).or_else(|| unnumbered(name))).expect("its tools have manifests");
+        let mut shape = outline.using(|name| state.new_tool_use(name)).expect("its tools have manifests");
         shape.set_anchor(Anchor { submitted_at: state.core.wall, ..Anchor::default() });
         let shape = Arc::new(shape);
-        if shape.tools().iter().any(|used| used.tool == state.core.next_tool) {
-            self.tool_no(&Manifest::shell().name);
-        }
-        self.use_bundle(shape.bundle());
+        self.use_tools_and_bundle(&shape);
         let state = &mut *self.state;
         let no = state.core.next_graph;
         state.core.next_graph = GraphNo(no.0 + 1);
-        for tool in shape.tools() {
-            if let Some(record) = state.core.tools.get_mut(&tool.tool) {
-                record.users += 1;
-            }
-        }
         state.index.graphs.insert(shape.graph().id.clone(), no);
         state.index.ready.add_roots(no, &shape, roots);
         let record = GraphRecord {
@@ -141,6 +130,7 @@ impl Step<'_> {
             answers: SharedMap::default(),
             cleaning_up: false,
             run: 1,
+            revisions: Vec::new(),
             item_keys: state.gives_item_keys(&shape),
             restored: None,
             large_arguments: SharedMap::default(),
@@ -165,6 +155,19 @@ impl Step<'_> {
         }
         no
     }
+
+    /// Counts a new graph or revision as a user of its tools and its bundle.
+    pub(super) fn use_tools_and_bundle(&mut self, shape: &Shape) {
+        if shape.tools().iter().any(|used| used.tool == self.state.core.next_tool) {
+            self.tool_no(&Manifest::shell().name);
+        }
+        self.use_bundle(shape.bundle());
+        for tool in shape.tools() {
+            if let Some(record) = self.state.core.tools.get_mut(&tool.tool) {
+                record.users += 1;
+            }
+        }
+    }
 }
 
 impl State {
@@ -178,6 +181,11 @@ impl State {
         let copied = ToolUse::new(*self.index.tools.get(name)?, self.manifest(name)?);
         let resources = self.tool_record(name)?.resources.clone();
         Some(ToolUse { disconnect_grace: self.tool_grace(name), resources, ..copied })
+    }
+
+    /// Like [`Self::tool_use`], also for the shell tool before its first use. It then gets the next free number.
+    pub(crate) fn new_tool_use(&self, name: &str) -> Option<ToolUse> {
+        self.tool_use(name).or_else(|| Some(ToolUse::new(self.core.next_tool, self.manifest(name)?)))
     }
 
     /// Whether a new graph derives idempotency keys from `for_each` items rather than indexes. The graph uses indexes

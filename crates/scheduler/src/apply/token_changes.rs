@@ -46,7 +46,9 @@ impl Step<'_> {
             }
             Command::PauseGraph { graph } => of_graph("graph_paused", *graph),
             Command::Resume { graph, .. } => of_graph("graph_resumed", *graph),
-            Command::RetryGraph(retry) => of_graph("graph_retried", retry.graph),
+            Command::Retry(retry) => {
+                of_graph(if retry.revision.is_some() { "graph_revised" } else { "graph_retried" }, retry.graph)
+            }
             Command::Decide(decision) => {
                 let action = match decision.verdict.kind() {
                     VerdictKind::Retry => "node_decided_retry",

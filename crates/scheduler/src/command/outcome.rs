@@ -48,7 +48,8 @@ pub enum Refusal {
     TooManyUploads,
     /// A different graph already has the submitted id.
     #[error(
-        "another graph with the id {0} exists, and graphs are immutable: choose another id (`antfarm submit --id`)"
+        "another graph with the id {0} exists: continue it with the new document (`antfarm graph retry {0} --with \
+         FILE`), or choose another id to run everything again (`antfarm submit --id`)"
     )]
     GraphConflict(Name),
     /// The id is still reserved by a recently removed graph.
@@ -315,6 +316,29 @@ pub enum Refusal {
     /// The node uses a secret that the forager does not have.
     #[error("the forager lacks a secret that the node uses")]
     SecretsNotThere,
+    /// A revision removes or weakens approvals, or would keep their answers for other work.
+    #[error(
+        "with this revision, changed work could run without a new answer to these approvals: {}; check that, then \
+         confirm with --bypass-approvals",
+        abbreviated_list(.first, *.count)
+    )]
+    BypassesApprovals {
+        /// The names of the first few approvals.
+        first: Vec<Name>,
+        /// The total number of such approvals.
+        count: usize,
+    },
+    /// The graph was retried in another way after the revision was planned.
+    #[error("the revision was planned for run {planned}, but the graph is now in run {current}: nothing was changed")]
+    RunSuperseded {
+        /// The run that the request names.
+        planned: u32,
+        /// The graph's current run.
+        current: u32,
+    },
+    /// The limit on a graph's revisions is reached.
+    #[error("a graph has at most {0} revisions: submit the document under another id")]
+    TooManyRevisions(u32),
 }
 
 fn abbreviated_list(first: &[Name], count: usize) -> String {

@@ -150,7 +150,7 @@ impl Round<'_> {
 
     fn start_children(&mut self, record: &GraphRecord, instances: &Instances) {
         for instance in instances.iter() {
-            let (child, definition) = match self.compile(record, instance) {
+            let (child, definition) = match compile_child(record, instance, self.limits, self.level, &mut self.cost) {
                 Ok((encoded, definition)) => (Ok(encoded.into()), Some(definition)),
                 Err(why) => (Err(shortened(why)), None),
             };
@@ -160,27 +160,34 @@ impl Round<'_> {
             }
         }
     }
+}
 
-    fn compile(&mut self, record: &GraphRecord, id: InstanceId) -> Result<(Vec<u8>, GraphDefinition), String> {
-        let most = self.limits.entry_bytes as usize / 2;
-        let sub_graph = record.shape.options(id.node).sub_graph().ok_or("the node has no graph")?;
-        let args = record.arguments_within(id.node, Some(id.index), most);
-        self.cost += (sub_graph.document.len() + args.as_ref().map_or(most, String::len)) as u64;
-        let child = document::read_child(sub_graph, &args.map_err(|why| why.to_string())?, self.limits);
-        let child = child.map_err(|errors| errors.iter().map(ToString::to_string).collect::<Vec<_>>().join("; "))?;
-        // An argument can set `when`, which the submission could not see. The log would refuse this child forever.
-        if child.needs_level_4() && !Rule::AnySucceeded.applies_at(self.level) {
-            return Err("with its arguments it needs feature level 4; run `antfarm cluster upgrade`".to_owned());
-        }
-        let encoded = GraphSource::encode_graph(&child);
-        if encoded.len() > most {
-            return Err(format!(
-                "with its arguments it takes {} bytes, but at most {most} (half of limits.entry_bytes) are allowed",
-                encoded.len()
-            ));
-        }
-        Ok((encoded, child))
+/// Compiles and encodes an instance's child, and adds the bytes that it has read to `cost`.
+pub(super) fn compile_child(
+    record: &GraphRecord,
+    id: InstanceId,
+    limits: &Limits,
+    level: FeatureLevel,
+    cost: &mut u64,
+) -> Result<(Vec<u8>, GraphDefinition), String> {
+    let most = limits.entry_bytes as usize / 2;
+    let sub_graph = record.shape.options(id.node).sub_graph().ok_or("the node has no graph")?;
+    let args = record.arguments_within(id.node, Some(id.index), most);
+    *cost += (sub_graph.document.len() + args.as_ref().map_or(most, String::len)) as u64;
+    let child = document::read_child(sub_graph, &args.map_err(|why| why.to_string())?, limits);
+    let child = child.map_err(|errors| errors.iter().map(ToString::to_string).collect::<Vec<_>>().join("; "))?;
+    // An argument can set `when`, which the submission could not see. The log would refuse this child forever.
+    if child.needs_level_4() && !Rule::AnySucceeded.applies_at(level) {
+        return Err("with its arguments it needs feature level 4; run `antfarm cluster upgrade`".to_owned());
     }
+    let encoded = GraphSource::encode_graph(&child);
+    if encoded.len() > most {
+        return Err(format!(
+            "with its arguments it takes {} bytes, but at most {most} (half of limits.entry_bytes) are allowed",
+            encoded.len()
+        ));
+    }
+    Ok((encoded, child))
 }
 
 fn shortened(error: impl std::fmt::Display) -> Arc<str> {

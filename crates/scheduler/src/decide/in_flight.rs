@@ -139,6 +139,7 @@ impl InFlight {
                 | Command::PauseGraph { .. }
                 | Command::ResumeGraph { .. }
                 | Command::RetryGraph(_)
+                | Command::Retry(_)
                 | Command::Decide(_)
                 | Command::Drain { .. }
                 | Command::Undrain { .. }

@@ -34,18 +34,38 @@ struct List {
 }
 
 impl ItemKeys {
-    /// The key of an instance of a node that [has item keys](GraphRecord::has_item_keys):
+    /// The key of an instance of a node that [has computed keys](GraphRecord::has_computed_keys). With item keys it is
     /// `graph@number/node/digest-occurrence`. In a child, the node and the item or index of each parent come first.
     ///
     /// Returns `None` if the budget ends before the item is reached. Every call reads at least one more item.
     pub fn key(&mut self, graph: &GraphRecord, node: NodeNo, index: u32) -> Option<String> {
+        if graph.has_item_keys(node) {
+            return self.key_with_items(graph, node, index);
+        }
+        // The form that a forager gives, with the indexes that the items had before any revision moved them.
+        let shape = graph.shape();
+        let part = |node, index, separator| {
+            let name = shape.local_name(node);
+            let is_array = graph.array_len(node).is_some();
+            if is_array { format!("{name}{separator}{}", graph.key_index(node, index)) } else { name.to_owned() }
+        };
+        let parents = shape.owners(node).map(Child::parent);
+        let name =
+            parents.fold(part(node, index, '/'), |below, (node, index)| format!("{}.{below}", part(node, index, '.')));
+        Some(format!("{}@{}/{name}", shape.graph().id, graph.no))
+    }
+
+    fn key_with_items(&mut self, graph: &GraphRecord, node: NodeNo, index: u32) -> Option<String> {
         let shape = graph.shape();
         let start = match shape.owner(node).map(Child::parent) {
-            Some((parent, index)) => self.key(graph, parent, index)?,
+            Some((parent, index)) => self.key_with_items(graph, parent, index)?,
             None => format!("{}@{}", shape.graph().id, graph.no),
         };
-        let end =
-            if graph.expanded.contains_key(&node) { self.item_key(graph, node, index)? } else { index.to_string() };
+        let end = if graph.expanded.contains_key(&node) {
+            self.item_key(graph, node, index)?
+        } else {
+            graph.key_index(node, index)
+        };
         Some(format!("{start}/{}/{end}", shape.local_name(node)))
     }
 

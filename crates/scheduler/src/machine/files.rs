@@ -76,7 +76,8 @@ impl State {
         let attempt = AttemptId::from(*key);
         let is_ahead = key.fence > self.fence(self.applied().index) && !self.is_graph_gone(key.graph);
         let is_open = self.holder(&attempt).is_some() && !planted(Bug::SweepDeletesOpenUpload);
-        let committed = self.instance(attempt.instance).and_then(|(_, instance)| instance.outputs());
+        let committed =
+            self.graph(key.graph).and_then(|graph| self.instance(graph.instance_now(&attempt)?)?.1.outputs());
         is_ahead
             || is_open
             || committed.is_some_and(|outputs| outputs.key == *key)

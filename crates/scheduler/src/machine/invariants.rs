@@ -172,7 +172,7 @@ fn outputs_belong_to_their_instance(graph: &GraphRecord, id: InstanceId, instanc
     let Some(outputs) = instance.outputs() else { return };
     assert!(instance.state == InstanceState::Succeeded, "{id}: {} with outputs", instance.state);
     assert!(graph.shape.has_outputs_at(id.node), "{id}: has outputs that its node does not declare");
-    assert_eq!(AttemptId::from(outputs.key).instance, id, "outputs have their instance's key");
+    assert_eq!(graph.instance_now(&outputs.key.into()), Some(id), "outputs have their instance's key");
 }
 
 fn progress_matches_instances(graph: &GraphRecord) {

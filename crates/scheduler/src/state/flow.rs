@@ -113,6 +113,13 @@ impl GraphRecord {
         self.answers.get(&(node, index)).map(Arc::as_ref)
     }
 
+    /// Whether the node is an approval with an answer, or has one in its children.
+    pub(crate) fn has_answers(&self, node: NodeNo) -> bool {
+        let children = |index| self.shape.child_of(node, index).into_iter().flat_map(Child::nodes);
+        let has_one = |index| self.answer(node, index).is_some() || children(index).any(|it| self.has_answers(it));
+        self.answers.len() > 0 && self.shape.options(node).action.is_some() && self.all_of(node).range().any(has_one)
+    }
+
     /// The first instance of a child that failed or expired without being optional.
     #[doc(hidden)]
     pub fn child_failure(&self, child: &Child) -> Option<(NodeNo, u32)> {

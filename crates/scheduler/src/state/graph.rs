@@ -117,7 +117,7 @@ pub struct GraphRecord {
     pub submitted_at: WallTime,
     /// When the graph finished, by the cluster's wall and monotonic clocks.
     pub finished_at: Option<(WallTime, Elapsed)>,
-    /// The digest of the graph's canonical form.
+    /// The digest of the submitted graph's canonical form. A revision does not change it.
     pub digest: [u8; 32],
     /// The graph's lifecycle phase.
     pub phase: GraphPhase,
@@ -140,6 +140,8 @@ pub struct GraphRecord {
     pub(crate) cleaning_up: bool,
     /// The current run number. It starts at 1, and each retry of the graph increments it.
     pub(crate) run: u32,
+    /// The revisions from the second on.
+    pub(crate) revisions: Vec<Arc<super::Revision>>,
     /// Whether idempotency keys derive from `for_each` items, as decided at submission: see [`Self::has_item_keys`].
     pub(crate) item_keys: bool,
     pub(crate) restored: Option<Box<RestoredGraph>>,
@@ -332,18 +334,24 @@ impl GraphRecord {
     }
 
     /// Whether the idempotency keys of a node's instances derive from their items rather than their indexes. They do if
-    /// the list came from a result and item keys were enabled when the graph was submitted. A literal list never
-    /// changes, so its indexes identify its items. The nodes of a child also have the items of its parents.
+    /// the list came from a result and item keys were enabled when the graph was submitted. A literal list changes
+    /// only in a revision, so until then its indexes identify its items. The nodes of a child also have the items of its parents.
     #[doc(hidden)]
     pub fn has_item_keys(&self, node: NodeNo) -> bool {
         let mut lists = self.shape.owners(node).map(|child| child.origin.node).chain([node]);
         self.item_keys && lists.any(|list| self.expanded.contains_key(&list)) && !planted(Bug::KeyFollowsIndex)
     }
 
+    /// Whether the leader computes the node's keys, because they do not follow from its name and an index.
+    #[doc(hidden)]
+    pub fn has_computed_keys(&self, node: NodeNo) -> bool {
+        self.has_item_keys(node) || self.has_revised_items(node)
+    }
+
     /// Whether the node needs a forager that supports item keys. A pure tool does not, because it has no effect to
     /// deduplicate.
     #[doc(hidden)]
     pub fn needs_item_keys(&self, node: NodeNo) -> bool {
-        self.has_item_keys(node) && self.shape.tool(node).effects != EffectClass::Pure
+        self.has_computed_keys(node) && self.shape.tool(node).effects != EffectClass::Pure
     }
 }

@@ -1,19 +1,95 @@
 //! Plans which instances a retry of a finished graph runs again.
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use antfarm_model::{FeatureLevel, NodeNo, When};
 
 use super::graph::GraphRecord;
 use super::instance::{Ending, Instance, InstanceState};
 use super::kinds::FailureKind;
-use super::{ConditionState, Stage};
+use super::{Child, ConditionState, Instances, Shape, Stage};
 use crate::levels::Rule;
 
+/// Why a retry runs a node.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum RetryReason {
+    /// It has not succeeded.
+    Unfinished,
+    /// The request names it.
+    Requested,
+    /// The revision adds it.
+    New,
+    /// Its tool, command or arguments differ.
+    Changed,
+    /// Its list, its count or the filter for its items differs.
+    ItemsChanged,
+    /// Its `inputs` or `outputs` differ.
+    FilesChanged,
+    /// It comes after a node that is requested or differs, or is in a child that starts again.
+    Downstream,
+    /// It has `when` or used a result, and something before it runs again.
+    Outdated,
+    /// Something in its child runs again.
+    InChild,
+    /// It is an approval, and work after it differs.
+    AsksAgain,
+}
+
+/// What a retry starts from, besides the instances that have not succeeded.
+#[derive(Debug, Default)]
+pub(crate) struct Starts {
+    /// The nodes that run again with everything after them.
+    from: BTreeMap<NodeNo, RetryReason>,
+    /// The nodes whose result may change although most instances are kept, with the instances that are reset.
+    touched: BTreeMap<NodeNo, BTreeSet<u32>>,
+    /// The nodes whose results count only once their new `if` or `when` holds.
+    pub(crate) guards: BTreeSet<NodeNo>,
+    /// The approvals that ask again.
+    pub(crate) asks: BTreeSet<NodeNo>,
+}
+
+impl Starts {
+    pub(crate) fn requested(shape: &Shape, from: impl Iterator<Item = NodeNo>) -> Self {
+        let mut starts = Self::default();
+        from.for_each(|node| starts.rerun(shape, node, RetryReason::Requested));
+        starts
+    }
+
+    pub(crate) fn extend(&mut self, Self { from, touched, guards, asks }: Self) {
+        self.from.extend(from);
+        touched.into_iter().for_each(|(node, indexes)| self.touched.entry(node).or_default().extend(indexes));
+        self.guards.extend(guards);
+        self.asks.extend(asks);
+    }
+
+    pub(crate) fn rerun(&mut self, shape: &Shape, node: NodeNo, reason: RetryReason) {
+        self.from.insert(node, reason);
+        self.touch_parents(shape, node);
+    }
+
+    pub(crate) fn check_again(&mut self, shape: &Shape, node: NodeNo) {
+        self.guards.insert(node);
+        self.touch_parents(shape, node);
+    }
+
+    pub(crate) fn touch(&mut self, shape: &Shape, node: NodeNo, index: Option<u32>) {
+        self.touched.entry(node).or_default().extend(index);
+        self.touch_parents(shape, node);
+    }
+
+    pub(crate) fn touch_parents(&mut self, shape: &Shape, node: NodeNo) {
+        for child in shape.owners(node) {
+            self.touched.entry(child.origin.node).or_default().insert(child.origin.index);
+        }
+    }
+}
+
 /// The instances of a node that a retry resets.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Scope {
     Unsucceeded,
-    /// Also this instance, because the retry starts at a node of its child.
-    UnsucceededAnd(u32),
+    /// Also these instances, because the retry starts inside their children.
+    UnsucceededAnd(BTreeSet<u32>),
     All,
 }
 
@@ -30,10 +106,12 @@ pub(crate) struct RetryPlan {
 }
 
 /// What a retry does to one node.
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug)]
 pub(crate) struct PlannedNode {
     pub(crate) node: NodeNo,
     pub(crate) scope: Scope,
+    /// Why the instances in the scope run; `None` if there are none, or if they will probably be skipped again.
+    pub(crate) reason: Option<RetryReason>,
     /// The instances that are kept release their successors only once the node could start again.
     pub(crate) is_held: bool,
 }
@@ -42,8 +120,7 @@ pub(crate) struct PlannedNode {
 #[derive(Debug, Clone, Copy, Default)]
 #[expect(clippy::struct_excessive_bools, reason = "the flags are independent")]
 struct Inherited {
-    unvisited: u32,
-    /// The node is downstream of the retry's `from` node.
+    /// The node is downstream of one that the retry starts from.
     requested: bool,
     /// A result that the node used is discarded, or an upstream `when` handler runs again.
     outdated: bool,
@@ -59,27 +136,27 @@ struct Inherited {
 
 struct Planner<'a> {
     record: &'a GraphRecord,
-    from: Option<NodeNo>,
+    starts: &'a Starts,
     /// Whether the cluster follows [`Rule::RetryGuards`].
     obeys_guards: bool,
     plan: RetryPlan,
 }
 
-impl Planner<'_> {
+impl<'a> Planner<'a> {
     /// Plans the submitted nodes, or those of one child.
     fn plan_nodes(&mut self, nodes: &[NodeNo], requested: bool) {
-        let Self { record, from, obeys_guards, .. } = *self;
+        let Self { record, starts, obeys_guards, .. } = *self;
         let (shape, row) = (record.shape(), |node: NodeNo| (node.0 - nodes[0].0) as usize);
-        let fresh =
-            |node: &NodeNo| Inherited { unvisited: shape.dependency_count(*node), requested, ..Inherited::default() };
-        let mut inherited: Vec<Inherited> = nodes.iter().map(fresh).collect();
-        let mut free: Vec<NodeNo> = nodes.iter().copied().filter(|node| shape.dependency_count(*node) == 0).collect();
-        while let Some(node) = free.pop() {
-            let own = inherited[row(node)];
-            let requested = own.requested || from == Some(node);
+        let mut inherited = vec![Inherited { requested, ..Inherited::default() }; nodes.len()];
+        for node in shape.in_dependency_order(nodes) {
+            let mut own = inherited[row(node)];
+            let requested = starts.from.get(&node).copied().or(own.requested.then_some(RetryReason::Downstream));
             let has_result = record.distinct_instances(node).any(Instance::is_done);
-            let all = requested || self.is_outdated(node, own, has_result);
-            let around_from = from.and_then(|from| shape.owners(from).find(|child| child.origin.node == node));
+            let discards = requested
+                .or_else(|| self.is_outdated(node, own, has_result).then_some(RetryReason::Outdated))
+                .or_else(|| starts.asks.contains(&node).then_some(RetryReason::AsksAgain));
+            own.waits |= starts.guards.contains(&node);
+            let (all, touched) = (discards.is_some(), starts.touched.get(&node));
             let bypassed = own.bypassed || record.is_declined(node) || (!all && record.lacks_success(node));
             let is_held = obeys_guards && !all && has_result && (own.waits || bypassed);
             // Treat a node that its `when` or an `if` has skipped as done: evaluating that again is no reason to rerun
@@ -93,10 +170,11 @@ impl Planner<'_> {
             // Graphs of feature level 2 have no guards, so all releases plan them alike.
             let passed_failure = shape.has_guards(node)
                 && record.gates.get(node.0 as usize).is_some_and(|gate| !gate.failures.is_empty());
-            let reruns = all || own.follows_rerun || !is_complete || passed_failure;
+            let may_run_now = !has_result && starts.guards.contains(&node);
+            let reruns = all || may_run_now || own.follows_rerun || !is_complete || passed_failure;
             for successor in shape.successors(node) {
                 let next = &mut inherited[row(successor.node)];
-                next.requested |= requested || around_from.is_some();
+                next.requested |= requested.is_some() || touched.is_some();
                 next.outdated |= all && (successor.needs_result || shape.is_handler(successor.node));
                 next.follows_rerun |= reruns;
                 next.follows_discard |= own.follows_discard || (all && has_result);
@@ -104,16 +182,17 @@ impl Planner<'_> {
                 next.waits |= all || is_held || !awaited.map_or(is_complete, is_done);
                 let is_filtered = obeys_guards && awaited.is_some_and(|one| one.stage == Stage::Filtered);
                 next.bypassed |= (bypassed || is_filtered) && !successor.conditional;
-                next.unvisited -= 1;
-                if next.unvisited == 0 {
-                    free.push(successor.node);
-                }
             }
-            let partly = around_from.map_or(Scope::Unsucceeded, |child| Scope::UnsucceededAnd(child.origin.index));
+            let partly = touched.cloned().map_or(Scope::Unsucceeded, Scope::UnsucceededAnd);
             let scope = if all { Scope::All } else { partly };
-            self.plan.nodes.push(PlannedNode { node, scope, is_held });
-            if shape.options(node).sub_graph().is_some() {
-                self.plan_children(node, scope, all || own.waits || is_held);
+            let reason = discards.or((!is_complete || touched.is_some()).then_some(RetryReason::Unfinished));
+            let children = self.reset_children(node, &scope);
+            self.plan.nodes.push(PlannedNode { node, scope, reason, is_held });
+            // A child that continues does so at once, so it restarts if its parent has to wait for a dependency.
+            let restarts = all || own.waits || is_held;
+            for child in children {
+                if restarts { &mut self.plan.discarded } else { &mut self.plan.resumed }.push(child.no);
+                self.plan_nodes(&child.nodes().collect::<Vec<_>>(), restarts);
             }
         }
     }
@@ -123,32 +202,40 @@ impl Planner<'_> {
     fn is_outdated(&self, node: NodeNo, own: Inherited, has_result: bool) -> bool {
         let shape = self.record.shape();
         let options = shape.options(node);
-        let asks_again =
-            || (own.follows_discard && options.approval().is_some()) || (own.waits && has_result && options.may_ask());
+        let asks_again = || {
+            (own.follows_discard && options.approval().is_some())
+                || (own.waits && has_result && self.record.has_answers(node))
+        };
         own.outdated || (own.follows_rerun && shape.when(node) != When::Success) || (self.obeys_guards && asks_again())
     }
 
-    /// A child that continues does so at once, so it `restarts` if its parent has to wait for a dependency.
-    fn plan_children(&mut self, node: NodeNo, scope: Scope, restarts: bool) {
+    /// The children of the node's instances in `scope`.
+    fn reset_children(&self, node: NodeNo, scope: &Scope) -> Vec<&'a Child> {
         let record = self.record;
+        let count = if record.shape.options(node).sub_graph().is_some() { record.instance_count(node) } else { 0 };
         let is_reset = |index: &u32| record.instance(node, *index).is_some_and(|one| scope.includes(*index, one));
-        for child in
-            (0..record.instance_count(node)).filter(is_reset).filter_map(|index| record.shape.child_of(node, index))
-        {
-            if restarts { &mut self.plan.discarded } else { &mut self.plan.resumed }.push(child.no);
-            self.plan_nodes(&child.nodes().collect::<Vec<_>>(), restarts);
-        }
+        (0..count).filter(is_reset).filter_map(|index| record.shape.child_of(node, index)).collect()
     }
 }
 
 impl GraphRecord {
     /// Plans a retry. O(nodes + edges + ranges of identical instances).
-    pub(crate) fn retry_plan(&self, from: Option<NodeNo>, level: FeatureLevel) -> RetryPlan {
+    pub(crate) fn retry_plan(&self, starts: &Starts, level: FeatureLevel) -> RetryPlan {
         let obeys_guards = Rule::RetryGuards.applies_at(level);
-        let mut planner = Planner { record: self, from, obeys_guards, plan: RetryPlan::default() };
-        let submitted: Vec<NodeNo> = (0..).map(NodeNo).take(self.shape.submitted_count()).collect();
-        planner.plan_nodes(&submitted, false);
+        let mut planner = Planner { record: self, starts, obeys_guards, plan: RetryPlan::default() };
+        planner.plan_nodes(&self.shape.submitted().collect::<Vec<_>>(), false);
         planner.plan
+    }
+
+    /// The irrevocable nodes of which `plan` resets an instance that may already have taken effect. In a restored graph
+    /// any instance may have, because the previous cluster may have retried the graph after the backup.
+    pub(crate) fn repeated_irrevocable(&self, plan: &RetryPlan, is_restored: bool) -> BTreeSet<NodeNo> {
+        let is_repeated = |PlannedNode { node, scope, .. }: &&PlannedNode| {
+            self.shape.is_irrevocable(*node)
+                && (self.distinct_instances(*node))
+                    .any(|one| (*scope == Scope::All || !one.is_done()) && (is_restored || one.may_have_taken_effect()))
+        };
+        plan.nodes.iter().filter(is_repeated).map(|planned| planned.node).collect()
     }
 
     /// Whether the node's `if` is false, or is false for every item.
@@ -166,9 +253,24 @@ impl GraphRecord {
     }
 }
 
+impl PlannedNode {
+    /// Splits the node into ranges of identical instances, each of which is in the scope as a whole or not at all.
+    pub(crate) fn ranges(&self, record: &GraphRecord) -> Vec<Instances> {
+        let all = record.all_of(self.node);
+        match self.scope {
+            Scope::UnsucceededAnd(_) => all.iter().map(Instances::one).collect(),
+            Scope::Unsucceeded | Scope::All => record.equal_ranges(&all).collect(),
+        }
+    }
+}
+
 impl Scope {
-    pub(crate) fn includes(self, index: u32, instance: &Instance) -> bool {
-        self == Self::All || self == Self::UnsucceededAnd(index) || !instance.is_done()
+    pub(crate) fn includes(&self, index: u32, instance: &Instance) -> bool {
+        match self {
+            Self::Unsucceeded => !instance.is_done(),
+            Self::UnsucceededAnd(indexes) => !instance.is_done() || indexes.contains(&index),
+            Self::All => true,
+        }
     }
 }
 

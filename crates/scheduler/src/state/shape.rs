@@ -17,8 +17,8 @@ use std::ops::Range;
 use std::sync::{Arc, LazyLock};
 
 use antfarm_model::{
-    Backoff, Control, EffectClass, GraphDefinition, Labels, Name, NodeNo, NodeOptions, OnCancel, OnDeadline, OnFailure,
-    Span, ToolNo, WallTime, When,
+    Backoff, Control, EffectClass, GivenParams, GraphDefinition, Labels, Name, NodeNo, NodeOptions, OnCancel,
+    OnDeadline, OnFailure, Span, ToolNo, WallTime, When,
 };
 
 use super::ids::Instances;
@@ -63,6 +63,7 @@ pub struct Shape {
     tool_names: Vec<Name>,
     max_parallel: Option<u32>,
     on_cancel: OnCancel,
+    params: Option<Arc<GivenParams>>,
     anchor: Anchor,
     root: Arc<Part>,
     children: Children,
@@ -89,6 +90,12 @@ impl Shape {
     #[doc(hidden)]
     pub fn on_cancel(&self) -> OnCancel {
         self.on_cancel
+    }
+
+    /// The values that the document's parameters were given, if it has any and the cluster has recorded them.
+    #[doc(hidden)]
+    pub fn params(&self) -> Option<&Arc<GivenParams>> {
+        self.params.as_ref()
     }
 
     /// The failure policies of the graph or child that a node belongs to.
@@ -290,6 +297,22 @@ impl Shape {
         part.dependencies.get(row).copied().unwrap_or(0)
     }
 
+    /// The submitted nodes or those of one child, with each node after its dependencies.
+    pub(crate) fn in_dependency_order(&self, nodes: &[NodeNo]) -> Vec<NodeNo> {
+        let mut unvisited: Vec<u32> = nodes.iter().map(|node| self.dependency_count(*node)).collect();
+        let mut free: Vec<NodeNo> = nodes.iter().copied().filter(|node| self.dependency_count(*node) == 0).collect();
+        let mut ordered = Vec::with_capacity(nodes.len());
+        while let Some(node) = free.pop() {
+            for successor in self.successors(node) {
+                let left = &mut unvisited[(successor.node.0 - nodes[0].0) as usize];
+                *left -= 1;
+                free.extend((*left == 0).then_some(successor.node));
+            }
+            ordered.push(node);
+        }
+        ordered
+    }
+
     /// Whether any node depends on this node or on one of its instances.
     pub(crate) fn has_successors(&self, node: NodeNo) -> bool {
         !self.successors(node).is_empty()
@@ -322,7 +345,10 @@ impl Shape {
     /// Memory use in bytes.
     pub(crate) fn bytes(&self) -> usize {
         let tool_names: usize = self.tool_names.iter().map(|name| size_of::<Name>() + of_text(name.as_str())).sum();
+        let params = self.params.iter().flat_map(|params| params.iter());
+        let texts = params.flat_map(|(name, value)| value.iter().chain([name]));
         of_text(self.graph.id.as_str())
+            + texts.map(|text| size_of::<String>() + of_text(text)).sum::<usize>()
             + tool_names
             + of_shared::<Part>()
             + self.root.bytes()

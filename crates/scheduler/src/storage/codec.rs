@@ -25,13 +25,14 @@ mod v4;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use antfarm_model::{Constraints, Control, FeatureLevel, GraphDefinition, NodeNo, NodeOptions, Unsound};
+use antfarm_model::{Constraints, Control, FeatureLevel, GivenParams, GraphDefinition, NodeNo, NodeOptions, Unsound};
 use serde::de::DeserializeOwned;
 use serde::{Serialize, Serializer};
 
 use super::snapshot::Record;
 use crate::command::{CodecError, Command, Entry, GraphSource, Refusal};
 use crate::state::{Gate, Instance, NodeProgress};
+use buffers::Bytes;
 use frozen::{Frozen, FrozenSlice};
 use v1::entry::{CommandV1, EntryV1};
 use v1::graph::GraphV1;
@@ -43,6 +44,9 @@ use v3::flow::{GateV3, GraphFlowV3, NodeOptionsV3};
 use v3::instance::InstanceV3;
 use v3::{CommandV3, EntryV3, RecordV3};
 use v4::{CommandV4, EntryV4, InstanceV4, NodeOptionsV4, RecordV4};
+
+/// The children that the leader has compiled for a revision, in the order in which the revision takes them over.
+pub(crate) type RevisedChildren = Vec<Option<Arc<[u8]>>>;
 
 /// The type tag in a blob's header. Variants are appended, never renumbered.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -120,14 +124,26 @@ pub(crate) fn encode_workflow(
     controls: &BTreeMap<NodeNo, Control>,
     constraints: &Constraints,
 ) -> Vec<u8> {
-    encode_graph(graph, &Frozen::freeze(controls), constraints)
+    encode_graph(graph, &Frozen::freeze(controls), constraints, &Vec::new())
 }
 
-fn encode_graph(graph: &GraphDefinition, controls: &ControlsV2, constraints: &Constraints) -> Vec<u8> {
+pub(crate) fn encode_revision(graph: &GraphDefinition, children: &RevisedChildren) -> Vec<u8> {
+    let controls = graph.numbered().filter_map(|(no, node)| Some((no.0, ControlV2::of(node)?))).collect();
+    let requires = graph.numbered().filter_map(|(no, node)| Some((no, node.requires.clone()?))).collect();
+    encode_graph(graph, &controls, &Constraints { max_parallel: graph.max_parallel, requires }, children)
+}
+
+fn encode_graph(
+    graph: &GraphDefinition,
+    controls: &ControlsV2,
+    constraints: &Constraints,
+    children: &RevisedChildren,
+) -> Vec<u8> {
     let plain = GraphV1::borrowed(graph);
     let with_files = |plain| ((plain, controls, ConstraintsV2::freeze(constraints)), GraphFilesV3::of(graph));
-    if graph.needs_level_4() {
-        encode(Kind::Graph, 4, &(with_files(plain), GraphFlowV3::<NodeOptionsV4>::of(graph)))
+    if graph.needs_level_4() || !graph.params.is_empty() || !children.is_empty() {
+        let added = (&graph.params, <Vec<Option<Bytes>>>::freeze(children));
+        encode(Kind::Graph, 4, &(with_files(plain), GraphFlowV3::<NodeOptionsV4>::of(graph), added))
     } else if graph.bundle.is_some() || graph.uses_store() || graph.has_options() {
         encode(Kind::Graph, 3, &(with_files(plain), GraphFlowV3::<NodeOptionsV3>::of(graph)))
     } else if controls.is_empty() && constraints.is_empty() {
@@ -140,34 +156,44 @@ fn encode_graph(graph: &GraphDefinition, controls: &ControlsV2, constraints: &Co
 /// Decodes a graph without validating it.
 #[doc(hidden)]
 pub fn decode_graph(bytes: &[u8]) -> Result<GraphDefinition, Refusal> {
+    decode_revision(bytes).map(|(graph, _)| graph)
+}
+
+pub(crate) fn decode_revision(bytes: &[u8]) -> Result<(GraphDefinition, RevisedChildren), Refusal> {
+    let mut children = Vec::new();
     let decode = |blob: Blob<'_>| match blob.version {
         1 => blob.decode::<GraphV1>().map(|graph| Ok(graph.thaw())),
         2 => blob.decode().map(thaw_workflow),
-        3 => decode_with_options::<NodeOptionsV3>(&blob),
-        4 => decode_with_options::<NodeOptionsV4>(&blob),
+        3 => decode_with_options::<NodeOptionsV3, ()>(&blob).map(|(graph, ())| graph),
+        4 => {
+            let (graph, (params, added)) =
+                decode_with_options::<NodeOptionsV4, (GivenParams, Vec<Option<Bytes>>)>(&blob)?;
+            children = added.thaw();
+            Ok(graph.map(|graph| GraphDefinition { params, ..graph }))
+        }
         found => Err(CodecError::UnknownVersion { found, known: GraphFormat::LATEST.0 }),
     };
-    Blob::parse(Kind::Graph, bytes).and_then(decode).map_err(Refusal::BadGraph)?.map_err(Refusal::UnsoundGraph)
+    let graph = Blob::parse(Kind::Graph, bytes).and_then(decode).map_err(Refusal::BadGraph)?;
+    Ok((graph.map_err(Refusal::UnsoundGraph)?, children))
 }
 
 fn thaw_workflow((graph, controls, constraints): WorkflowV2) -> Result<GraphDefinition, Unsound> {
     graph.thaw().with(controls.thaw(), constraints.thaw())
 }
 
-fn decode_with_options<Options: Frozen<NodeOptions> + DeserializeOwned>(
+fn decode_with_options<Options: Frozen<NodeOptions> + DeserializeOwned, Added: DeserializeOwned>(
     blob: &Blob<'_>,
-) -> Result<Result<GraphDefinition, Unsound>, CodecError> {
-    let (graph, files, flow): (WorkflowV2, GraphFilesV3, GraphFlowV3<Options>) = blob.decode()?;
-    thaw_workflow(graph).map(|graph| flow.add_to(files.add_to(graph)?)).transpose().ok_or_else(|| blob.malformed())
+) -> Result<(Result<GraphDefinition, Unsound>, Added), CodecError> {
+    let (graph, files, flow, added): (WorkflowV2, GraphFilesV3, GraphFlowV3<Options>, Added) = blob.decode()?;
+    let graph = thaw_workflow(graph).map(|graph| flow.add_to(files.add_to(graph)?)).transpose();
+    Ok((graph.ok_or_else(|| blob.malformed())?, added))
 }
 
 impl GraphSource {
     /// Encodes a graph for [`GraphSource::Inline`] or for an upload, in the oldest format that can express it.
     #[doc(hidden)]
     pub fn encode_graph(graph: &GraphDefinition) -> Vec<u8> {
-        let controls = graph.numbered().filter_map(|(no, node)| Some((no.0, ControlV2::of(node)?))).collect();
-        let requires = graph.numbered().filter_map(|(no, node)| Some((no, node.requires.clone()?))).collect();
-        encode_graph(graph, &controls, &Constraints { max_parallel: graph.max_parallel, requires })
+        encode_revision(graph, &Vec::new())
     }
 
     /// The digest of the graph that `parts` encode, if they encode one.

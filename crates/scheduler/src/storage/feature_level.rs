@@ -3,7 +3,7 @@
 use antfarm_model::FeatureLevel;
 
 use super::codec::GraphFormat;
-use crate::command::{CodecError, Command, Entry, FlowCommand, Refusal};
+use crate::command::{CodecError, Command, Entry, FlowCommand, GraphSource, Refusal};
 use crate::machine::State;
 use crate::storage::codec;
 
@@ -23,6 +23,9 @@ impl Command {
         if let Self::Flow(command) = self
             && let FlowCommand::StartChild { child: Ok(bytes), .. } = &**command
         {
+            return Some(GraphFormat::of(bytes));
+        }
+        if let Some((_, GraphSource::Inline(bytes))) = self.revision() {
             return Some(GraphFormat::of(bytes));
         }
         self.inline_graphs().iter().map(|bytes| GraphFormat::of(bytes)).max()

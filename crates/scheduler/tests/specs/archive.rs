@@ -60,7 +60,7 @@ fn retention_waits_for_a_batch_that_extends_the_head_unless_the_archive_is_off()
 fn a_batch_changes_nothing_if_one_of_its_graphs_was_retried_or_deleted() {
     let (mut cluster, graph) = (archiving(), GRAPHS[1]);
     for (change, refusal) in [
-        (Command::RetryGraph(Retry { graph, run: 1, from: None, repeat_irrevocable: false }), Refusal::GraphActive),
+        (Command::from(Retry { graph, run: 1, from: None, repeat_irrevocable: false }), Refusal::GraphActive),
         (Command::Cancel { graph, cleanup: None }, Refusal::GraphActive),
         (Command::RemoveGraph { graph, dedupe_window: Span(1) }, Refusal::UnknownGraph),
     ] {

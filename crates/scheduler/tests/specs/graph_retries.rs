@@ -84,7 +84,7 @@ fn retrying_an_irrevocable_node_of_a_restored_graph_needs_confirmation_even_if_i
         .apply_one(Command::Activate(Activation { now: WallTime(1 << 40), random: 1, lease_wait: Span(1) }))
         .expect("level 2");
     let request = pipeline.request(None);
-    assert_eq!(pipeline.cluster.apply_one(Command::RetryGraph(request)), repeats("b"));
+    assert_eq!(pipeline.cluster.apply_one(Command::from(request)), repeats("b"));
 }
 
 #[test]
@@ -138,7 +138,7 @@ fn graph_retry_commands_and_records_encode_to_their_golden_bytes() {
     let mut pipeline = Pipeline::new(nodes);
     let request = pipeline.fail("a[0]").succeed("b[0]", "0").request(Some("b"));
     pipeline.retry(None).fail("a[0]");
-    let commands = vec![submission(&format!("{{id: g, {nodes}}}")), Command::RetryGraph(request)];
+    let commands = vec![submission(&format!("{{id: g, {nodes}}}")), Command::from(request)];
     let entry = Entry { epoch: Epoch(1), wall: WallTime(2), elapsed: Elapsed(3), commands };
     let snapshot = pipeline.cluster.state.snapshot();
     let stored = std::iter::once(entry.encode()).chain(snapshot.records().filter(|record| record[1..4] == [2, 0, 9]));
@@ -249,7 +249,7 @@ proptest! {
                 }
             }
             let request = pipeline.request(None);
-            pipeline.cluster.apply_one(Command::RetryGraph(request)).expect("it has finished");
+            pipeline.cluster.apply_one(Command::from(request)).expect("it has finished");
         }
         prop_assert_eq!(pipeline.graph().state(), GraphState::Succeeded, "{}", pipeline.states());
     }

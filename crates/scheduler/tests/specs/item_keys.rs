@@ -66,7 +66,7 @@ fn an_item_keeps_its_idempotency_key_after_a_retry_reorders_the_list_and_after_a
 
     cluster.apply_one(Command::Cancel { graph: GraphNo(1), cleanup: None }).expect("it runs");
     let retry = Retry { graph: GraphNo(1), run: 1, from: Some(NodeNo(0)), repeat_irrevocable: false };
-    cluster.apply_one(Command::RetryGraph(retry)).expect("it has finished");
+    cluster.apply_one(Command::from(retry)).expect("it has finished");
     list(&mut cluster, r#"["k", "m", "m", "m", {"b": [true], "a": 1}]"#);
     let second = all_keys(&cluster, &mut keys);
     assert_eq!([&second[1], &second[4], &second[2]], [&first[0], &first[1], &first[2]]);

@@ -241,7 +241,7 @@ fn second_run(overlap: Overlap, level: FeatureLevel) -> Cluster {
 }
 
 fn retry(cluster: &mut Cluster) -> Result<Reply, Refusal> {
-    cluster.apply_one(Command::RetryGraph(Retry { graph: FIRST, run: 1, from: None, repeat_irrevocable: false }))
+    cluster.apply_one(Command::from(Retry { graph: FIRST, run: 1, from: None, repeat_irrevocable: false }))
 }
 
 #[test]

@@ -206,7 +206,7 @@ fn a_graph_that_cannot_fit_runs_its_handlers_and_keeps_its_results_for_a_retry()
     p.cluster.apply_one(outgrown.clone()).expect("nothing runs");
     p.settle();
     assert_eq!(p.succeed("alert", "0").states(), "failed: a=succeeded b=failed c=skipped alert=succeeded");
-    p.cluster.apply_one(Command::RetryGraph(p.request(None))).expect("it has finished");
+    p.cluster.apply_one(Command::from(p.request(None))).expect("it has finished");
     assert_eq!(p.cluster.apply_one(outgrown), Err(Refusal::NotReady), "it was meant for the first run");
     p.settle();
     assert_eq!(p.running(), ["b", "c"]);

@@ -122,7 +122,7 @@ impl Pipeline {
     }
 
     pub(crate) fn send(&mut self, retry: Retry) -> Result<Reply, Refusal> {
-        let answer = self.cluster.apply_one(Command::RetryGraph(retry));
+        let answer = self.cluster.apply_one(Command::from(retry));
         self.settle();
         answer
     }

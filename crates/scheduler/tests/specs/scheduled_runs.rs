@@ -68,7 +68,7 @@ fn a_retried_graph_blocks_the_next_run_and_its_outcome_stays_in_the_history_afte
     cluster.apply_one(Command::Cancel { graph: FIRST, cleanup: None }).expect("it runs");
     assert_eq!(cluster.outcomes(), "10 cancelled");
     cluster
-        .apply_one(Command::RetryGraph(Retry { graph: FIRST, run: 1, from: None, repeat_irrevocable: false }))
+        .apply_one(Command::from(Retry { graph: FIRST, run: 1, from: None, repeat_irrevocable: false }))
         .expect("it ended");
     cluster.fire_after(10);
     cluster.finish_runs();

@@ -130,7 +130,7 @@ fn a_nodes_secrets_survive_a_snapshot_a_restore_the_archive_and_a_retry() {
     let excerpt = cluster.state.excerpt(GRAPH).expect("it exists");
     assert_eq!(secrets(&State::load(excerpt.records().map(Ok::<_, LoadError>)).expect("it loads")), "A, B");
     let retry = Retry { graph: GRAPH, run: 1, from: None, repeat_irrevocable: false };
-    cluster.apply_one(Command::RetryGraph(retry)).expect("it has finished");
+    cluster.apply_one(Command::from(retry)).expect("it has finished");
     add_forager(&mut cluster, "x", &["A"]);
     add_forager(&mut cluster, "y", &["A", "B"]);
     assert_eq!(cluster.work(), ["g/a to y"]);

@@ -125,7 +125,7 @@ fn topic(command: &Command) -> &'static str {
         Command::DefineTool(_) => "define a tool",
         Command::DeleteTool { .. } => "delete a tool",
         Command::Decide(_) => "decide the outcome of an attempt",
-        Command::RetryGraph(_) => "retry a graph",
+        Command::Retry(_) => "retry a graph",
         Command::Started { .. } => "start an attempt",
         Command::End { .. } => "end an attempt",
         Command::Drain { .. } => "drain a forager",

@@ -1,90 +1,178 @@
-//! `antfarm graph retry`: runs a finished graph again.
+//! `antfarm graph retry`: continues a finished graph, with its own document or a new one.
 
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use antfarm_client::api::ProblemType;
-use antfarm_client::api::requests::RetryRequest;
-use antfarm_client::api::views::GraphRetry;
-use antfarm_client::{Client, ClientError};
+use antfarm_client::api::requests::{RetryRequest, RunOptions};
+use antfarm_client::api::views::{Graph, GraphRetry};
+use antfarm_client::{Client, ClientError, view};
 use clap::Args;
 use tokio::time::{Instant, sleep};
 
 use super::wait::until_finished;
 use crate::console::Console;
 use crate::exit::Exit;
+use crate::input::bundle;
+use crate::input::graph_file::Submission;
+use crate::input::run_args::ParamArgs;
+use crate::output::retry_plan;
 
 /// How long to wait for the graph's cancelled attempts to stop. They stop within `kill_grace`, or within a lease if
 /// their forager is dead.
 const MAX_WAIT_FOR_ATTEMPTS: Duration = Duration::from_mins(1);
 const PAUSE: Duration = Duration::from_millis(200);
 
-/// Run a finished graph again, keeping what succeeded
+/// Continue a finished graph, keeping what succeeded
 ///
 /// Reruns the nodes that failed or expired without being optional, and those that were cancelled or skipped, with all
 /// their retries. They keep their idempotency keys and get higher fencing tokens. Nodes with `when` run again, and
 /// approvals ask again, if something before them runs again.
+///
+/// With --with, the graph continues with an edited document and the current content of its `files`. Nodes are matched
+/// by name. Those that are new, or whose command, arguments or inputs have changed, run with all that depends on them.
+/// Parameters keep the values that they were given.
 ///
 /// Relative deadlines count from the retry. Absolute deadlines that have passed no longer apply.
 ///
 /// A run of a schedule is not retried beside another of its runs, unless the schedule has `overlap: allow`.
 #[derive(Debug, Args)]
 #[command(after_long_help = include_str!("../../help/graph-retry.txt"))]
+#[command(mut_arg("params", |arg| arg.requires("with")))]
 pub(super) struct Retry {
     /// The graph
     id: String,
-    /// Also rerun this node and everything after it, even if it succeeded
+    /// Continue with this document, as a new revision; `-` is standard input
+    #[arg(long, value_name = "FILE")]
+    with: Option<PathBuf>,
+    #[command(flatten)]
+    params: ParamArgs,
+    /// Also rerun this node and everything after it, even if it succeeded. Repeatable
     #[arg(long, value_name = "NODE")]
-    from: Option<String>,
-    /// Allow repeating irrevocable nodes that may already have had their effect
-    #[arg(long)]
-    repeat_irrevocable: bool,
+    from: Vec<String>,
+    #[command(flatten)]
+    choices: Choices,
     /// Retry only this run, as `graph show` numbers them; do nothing if a later one has begun
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
     run: Option<u32>,
     /// Wait until the graph finishes; the exit status reports the outcome
-    #[arg(long)]
+    #[arg(long, conflicts_with = "dry_run")]
     wait: bool,
+}
+
+/// The options that `graph retry` and `schedule rerun` share.
+#[derive(Debug, Args)]
+pub(crate) struct Choices {
+    /// Print what would be kept and what would run, and change nothing
+    #[arg(long)]
+    pub(crate) dry_run: bool,
+    /// Allow repeating irrevocable nodes that may already have had their effect
+    #[arg(long)]
+    repeat_irrevocable: bool,
+    /// Let changed work run under earlier answers, and allow removing approvals
+    #[arg(long)]
+    bypass_approvals: bool,
+    /// Who makes the revision
+    #[arg(long = "as", value_name = "NAME", env = "USER")]
+    by: Option<String>,
+}
+
+impl Choices {
+    pub(crate) fn options(&self, run: Option<u32>, from: &[String]) -> RunOptions {
+        let Self { dry_run, repeat_irrevocable, bypass_approvals, ref by } = *self;
+        view!(RunOptions { run, from: from.to_vec(), dry_run, repeat_irrevocable, bypass_approvals, by: by.clone() })
+    }
 }
 
 impl Retry {
     pub(super) async fn run(&self, client: &Client, console: &Console) -> anyhow::Result<Exit> {
-        let run = match self.run {
-            Some(run) => run,
-            None => client.show_graph(&self.id).await?.run(),
+        let before = client.show_graph(&self.id).await?;
+        let run = self.run.unwrap_or(before.run());
+        let options = self.choices.options(Some(run), &self.from);
+        let retried = match &self.with {
+            Some(file) => self.revise(file, &before, &options, client, console).await?,
+            None => once_stopped(console, || self.send(&before, &options, client)).await?,
         };
-        let retried = self.send(run, client, console).await?;
-        let GraphRetry { graph, new, .. } = &retried;
-        let (id, nodes, current) = (&graph.id, &graph.nodes, graph.run());
-        let text = match (*new, current > run || graph.finished_at.is_none()) {
-            (true, _) => {
-                format!("{id} retried as run {current}; {} of {} already succeeded", nodes.succeeded, nodes.total)
-            }
-            (false, true) => format!("{id} was already retried; run {current}: {}", graph.state),
-            (false, false) => format!("{id} has succeeded: nothing to retry; --from NODE reruns a part of it"),
-        };
+        let text = describe(&retried, &options);
         if self.wait {
-            console.info(&text);
+            console.info(text.trim_end());
             return until_finished(std::slice::from_ref(&self.id), client, console).await;
         }
-        console.result(&retried, || format!("{text}\n"))?;
+        console.result(&retried, || text)?;
         Ok(Exit::Done)
     }
 
-    async fn send(&self, run: u32, client: &Client, console: &Console) -> Result<GraphRetry, ClientError> {
-        let request =
-            RetryRequest { run: Some(run), from: self.from.clone(), repeat_irrevocable: self.repeat_irrevocable };
-        let (began, mut is_announced) = (Instant::now(), false);
-        loop {
-            match client.retry_graph(&self.id, &request).await {
-                Err(ClientError::Refused(problem))
-                    if problem.problem_type() == ProblemType::AttemptsStopping
-                        && began.elapsed() < MAX_WAIT_FOR_ATTEMPTS => {}
+    async fn revise(
+        &self,
+        file: &Path,
+        graph: &Graph,
+        options: &RunOptions,
+        client: &Client,
+        console: &Console,
+    ) -> anyhow::Result<GraphRetry> {
+        let mut submission = Submission::read_revision(file, graph, self.params.options(file)?)?;
+        if submission.has_files() {
+            submission.pack(bundle::limit(client).await?)?;
+        }
+        let retried = once_stopped(console, || submission.revise(client, options)).await;
+        let retried = retried.map_err(|error| submission.with_positions(error))?;
+        submission.warn(&retried.graph.warnings, console);
+        Ok(retried)
+    }
+
+    /// Older queens have only the route without a plan.
+    async fn send(&self, graph: &Graph, options: &RunOptions, client: &Client) -> Result<GraphRetry, ClientError> {
+        let RunOptions { run, repeat_irrevocable, .. } = *options;
+        let is_simple = !options.dry_run && self.from.len() <= 1;
+        if !is_simple || graph.finished_at.is_some() {
+            match client.start_run(&self.id, options).await {
+                Err(error) if is_simple && error.is_problem(ProblemType::FeatureLevelTooLow) => {}
                 answer => return answer,
             }
-            if !std::mem::replace(&mut is_announced, true) {
-                console.info("waiting for cancelled attempts to stop");
-            }
-            sleep(PAUSE).await;
         }
+        client.retry_graph(&self.id, &RetryRequest { run, from: self.from.first().cloned(), repeat_irrevocable }).await
+    }
+}
+
+/// Repeats a request while the graph's cancelled attempts are stopping.
+pub(crate) async fn once_stopped<T, F: Future<Output = Result<T, ClientError>>>(
+    console: &Console,
+    request: impl Fn() -> F,
+) -> Result<T, ClientError> {
+    let (began, mut is_announced) = (Instant::now(), false);
+    loop {
+        match request().await {
+            Err(error)
+                if error.is_problem(ProblemType::AttemptsStopping) && began.elapsed() < MAX_WAIT_FOR_ATTEMPTS => {}
+            answer => return answer,
+        }
+        if !std::mem::replace(&mut is_announced, true) {
+            console.info("waiting for cancelled attempts to stop");
+        }
+        sleep(PAUSE).await;
+    }
+}
+
+/// The outcome of a request, with its plan.
+pub(crate) fn describe(GraphRetry { graph, new, plan, .. }: &GraphRetry, options: &RunOptions) -> String {
+    let (id, nodes, current) = (&graph.id, &graph.nodes, graph.run());
+    let revision = graph.revisions.last().filter(|revision| revision.run == current);
+    match (plan, revision) {
+        (Some(plan), _) if options.dry_run => {
+            let (totals, run) = (retry_plan::totals(plan), plan.run);
+            format!("{}{id}, run {run}: {totals}; nothing was changed\n", retry_plan::in_full(plan))
+        }
+        (Some(plan), Some(revision)) if *new => {
+            let (totals, number) = (retry_plan::totals(plan), revision.number);
+            format!("{}{id} continues as revision {number}, run {current}: {totals}\n", retry_plan::in_short(plan))
+        }
+        _ if *new => {
+            let notes = plan.as_ref().map(retry_plan::notes).unwrap_or_default();
+            format!("{id} retried as run {current}; {} of {} already succeeded\n{notes}", nodes.succeeded, nodes.total)
+        }
+        _ if options.run.is_some_and(|run| current > run) || graph.finished_at.is_none() => {
+            format!("{id} was already retried; run {current}: {}\n", graph.state)
+        }
+        _ => format!("{id} has succeeded: nothing to retry; --from NODE reruns a part of it\n"),
     }
 }

@@ -96,7 +96,8 @@ async fn follow(watch: Watch, console: &Console) -> anyhow::Result<Graph> {
 
 fn summary(graph: &Graph) -> String {
     let Graph { nodes, flow, submitted_by, .. } = graph;
-    let run = (graph.run() > 1).then(|| format!(" (run {})", graph.run()));
+    let revision = graph.revisions.last().map(|it| format!(", revision {} by {}", it.number, it.by));
+    let run = (graph.run() > 1).then(|| format!(" (run {}{})", graph.run(), revision.unwrap_or_default()));
     let states = InstanceState::ALL.iter().map(|state| (state, nodes.of(*state)));
     let note =
         |state| if state == InstanceState::Skipped && outcome::not_needed(graph) > 0 { " (not needed)" } else { "" };

@@ -1,7 +1,7 @@
 //! `antfarm node show`: a node's details and attempts.
 
 use antfarm_client::Client;
-use antfarm_client::views::{AnswerView, Attempt, AttemptList, AttemptUsage, Node, NodeFlowView, OlderView};
+use antfarm_client::views::{AnswerView, Attempt, AttemptList, AttemptUsage, Node, NodeFlowView, OlderView, Revision};
 use antfarm_model::document::command_as_written;
 use antfarm_model::{Resources, SHELL_TOOL};
 use clap::Args;
@@ -163,9 +163,18 @@ fn listing(page: &AttemptList, usages: &[AttemptUsage]) -> String {
         page.older.iter().map(|older| format!("{} {}", older.count, ending(&older.state, older.manner.as_ref())));
     let older: Vec<String> = older.collect();
     let older = if older.is_empty() { String::new() } else { format!("before those: {}\n", older.join(", ")) };
-    let notes: String =
-        page.attempts.iter().flat_map(|attempt| [decision(attempt), masking(attempt)]).flatten().collect();
+    let notes: String = page
+        .attempts
+        .iter()
+        .flat_map(|attempt| [revision(attempt), decision(attempt), masking(attempt)])
+        .flatten()
+        .collect();
     format!("\n{older}{}{notes}", table.render())
+}
+
+fn revision(attempt: &Attempt) -> Option<String> {
+    let (Revision { number, by, at, .. }, fence) = (attempt.revision.as_ref()?, attempt.fence);
+    Some(format!("the attempt with fencing token {fence} ran revision {number}, which {by} made at {at}\n"))
 }
 
 fn masking(attempt: &Attempt) -> Option<String> {

@@ -32,9 +32,9 @@ impl From<Refusal> for Problem {
             | Refusal::UnknownToken(_) => Self::not_found(detail),
             Refusal::UpgradeRequired { .. } => Self::new(Kind::FeatureLevelTooLow, detail),
             Refusal::AttemptsStopping => Self::new(Kind::AttemptsStopping, detail),
-            Refusal::RepeatsIrrevocable { .. } | Refusal::DeadlinePassedInRestore { .. } => {
-                Self::new(Kind::ConfirmationRequired, detail)
-            }
+            Refusal::RepeatsIrrevocable { .. }
+            | Refusal::BypassesApprovals { .. }
+            | Refusal::DeadlinePassedInRestore { .. } => Self::new(Kind::ConfirmationRequired, detail),
             Refusal::UnknownBundle(_) => Self::new(Kind::UnknownBundle, detail),
             Refusal::TooManyUploads => Self::overloaded(detail),
             Refusal::RequestExpired => Self::new(Kind::RequestExpired, detail),
@@ -50,6 +50,8 @@ impl From<Refusal> for Problem {
             | Refusal::GraphActive
             | Refusal::GraphUnfinished
             | Refusal::UnknownRun { .. }
+            | Refusal::RunSuperseded { .. }
+            | Refusal::TooManyRevisions(_)
             | Refusal::ToolInUse(_)
             | Refusal::StaleIncarnation
             | Refusal::NameHeld(_)

@@ -120,6 +120,7 @@ fn handler(operation: Operation, ends: &tunnel::Ends) -> (Handler, Option<Leader
         Operation::PauseGraph => (Handler::new(graphs::pause), current),
         Operation::ResumeGraph => (Handler::new(resume::post), current),
         Operation::RetryGraph => (Handler::new(retry::post), current),
+        Operation::StartRun => (Handler::new(retry::start_run), route(LeaderCheck::Current, BodyLimit::Graph)),
         Operation::ListArchivedGraphs => (Handler::new(archive::graphs), current),
         Operation::ListTokenChanges => (Handler::new(archive::changes), current),
         Operation::ShowDurations => (Handler::new(durations::show), current),

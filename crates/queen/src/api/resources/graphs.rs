@@ -9,6 +9,7 @@ pub(crate) mod requests;
 pub(crate) mod resubmit;
 pub(crate) mod resume;
 pub(crate) mod retry;
+pub(crate) mod retry_plan;
 pub(crate) mod snapshot;
 pub(crate) mod structure;
 pub(crate) mod submit;
@@ -102,6 +103,8 @@ pub(crate) async fn show(
         let (mut view, shape) = (it.graph_view(), it.graph.shape());
         view.submitted_by = submitted_by;
         view.run = Some(it.graph.run());
+        view.revisions = (2..).map_while(|number| retry_plan::revision_view(&it.graph, number)).collect();
+        view.params = shape.params().map(|params| (**params).clone()).unwrap_or_default();
         view.max_parallel = shape.max_parallel();
         view.masked_results = it.masked_results();
         view.bundle = shape.bundle().map(|digest| digest.to_string());

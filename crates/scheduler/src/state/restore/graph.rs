@@ -93,12 +93,14 @@ impl GraphRecord {
         self.had_list_before(*node, *fence) && (is_fixed || is_on_record())
     }
 
-    /// Whether the node's current `for_each` list already existed when the attempt with this fence was assigned. Always
-    /// `true` for other nodes.
+    /// Whether the node's current `for_each` list already existed when the attempt with this fence was assigned. For
+    /// other nodes, whether the current revision did.
     #[doc(hidden)]
     pub fn had_list_before(&self, node: NodeNo, fence: Fence) -> bool {
         let listed_at = self.restored.as_ref().and_then(|restored| restored.listed_at.get(&node));
-        !self.lacks_list(node) && listed_at.is_none_or(|listed_at| fence >= *listed_at)
+        self.revision_at(fence) == self.revision()
+            && !self.lacks_list(node)
+            && listed_at.is_none_or(|listed_at| fence >= *listed_at)
     }
 
     /// The instances that need a decision, in order. O(ranges of identical instances), plus the instances returned.

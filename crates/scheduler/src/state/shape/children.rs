@@ -120,6 +120,17 @@ impl Shape {
         self.root.len()
     }
 
+    /// The nodes that the graph was submitted with.
+    pub(crate) fn submitted(&self) -> impl Iterator<Item = NodeNo> + use<> {
+        self.root.numbers()
+    }
+
+    /// Looks up a node of a child by its local name, or without a child, a submitted node.
+    pub(crate) fn sibling_named(&self, child: Option<&Child>, name: &str) -> Option<NodeNo> {
+        let Some(Child { part, prefix_len, .. }) = child else { return self.root.named(name) };
+        part.named(&format!("{}{name}", &part.names.get(0)[..*prefix_len]))
+    }
+
     /// A node's name as its own graph or sub-graph spells it.
     #[doc(hidden)]
     pub fn local_name(&self, node: NodeNo) -> &str {

@@ -38,6 +38,7 @@ macro_rules! commands_after_v2 {
             | Command::Resume { .. }
             | Command::Backup(_)
             | Command::Archive(_)
+            | Command::Retry(_)
     };
 }
 pub(super) use commands_after_v2;
@@ -89,6 +90,7 @@ impl Frozen<Command> for CommandV3 {
                 | BackupCommand::Forget { before: _ },
             )
             | Command::SubmitBatch(_) => true,
+            Command::Retry(_) => false,
             Command::Cancel { graph: _, cleanup } => cleanup.is_some(),
             Command::Resume { graph: _, deadlines } => deadlines.as_ref().is_some_and(restore::PassedDeadlinesV3::fits),
             Command::Archive(command) => files::ArchiveCommandV3::fits(command),
@@ -290,6 +292,8 @@ impl Frozen<Record> for RecordV3 {
                 | WorkflowRecord::Retried { .. }
                 | WorkflowRecord::MaxParallel(_)
                 | WorkflowRecord::Repeat { .. }
+                | WorkflowRecord::Params(_)
+                | WorkflowRecord::Revision(_)
                 | WorkflowRecord::Requires(_),
             ) => false,
         }

@@ -3,8 +3,9 @@
 mod forager;
 mod instance;
 mod node;
+mod revision;
 
-use antfarm_model::SecretNames;
+use antfarm_model::{GivenParams, SecretNames};
 
 use super::frozen::{Frozen, frozen, stored_enum};
 use super::v1::values::{AttemptIdV1, InstanceIdV1};
@@ -15,6 +16,7 @@ use forager::ForagerRecordV4;
 pub(super) use instance::InstanceV4;
 use instance::ObservedV4;
 pub(super) use node::NodeOptionsV4;
+use revision::{RetryCommandV4, RevisionV4};
 
 frozen! { struct EntryV4 for Entry { epoch: u64, wall: u64, elapsed: u64, commands: Vec<CommandV4> } }
 
@@ -24,6 +26,7 @@ stored_enum! {
         Flow(Box<FlowCommandV4>),
         SetSecrets { forager: u32, incarnation: u64, secrets: SecretNames },
         Resources(Box<ResourceCommandV4>),
+        Retry(Box<RetryCommandV4>),
     }
 }
 
@@ -31,7 +34,7 @@ impl Frozen<Command> for CommandV4 {
     fn fits(command: &Command) -> bool {
         CommandV3::fits(command)
             || matches!(command, Command::Flow(flow) if FlowCommandV4::fits(flow))
-            || matches!(command, Command::Lease(LeaseCommand::SetSecrets { .. }))
+            || matches!(command, Command::Lease(LeaseCommand::SetSecrets { .. }) | Command::Retry(_))
             || matches!(command, Command::Resources(it) if ResourceCommandV4::fits(it))
     }
 
@@ -49,12 +52,16 @@ impl Frozen<Command> for CommandV4 {
         {
             return Self::Resources(Frozen::freeze(resources));
         }
+        if let Command::Retry(retry) = command {
+            return Self::Retry(Frozen::freeze(retry));
+        }
         Self::V3(CommandV3::freeze(command))
     }
 
     fn thaw(self) -> Command {
         match self {
             Self::V3(older) => older.thaw(),
+            Self::Retry(retry) => Command::Retry(retry.thaw()),
             Self::Flow(flow) => Command::Flow(flow.thaw()),
             Self::Resources(resources) => Command::Resources(resources.thaw()),
             Self::SetSecrets { forager, incarnation, secrets } => Command::Lease(LeaseCommand::SetSecrets {
@@ -87,6 +94,8 @@ stored_enum! {
         Options(Vec<(u32, Box<NodeOptionsV4>)>),
         Instances(Vec<InstanceV4>),
         Expanded { node: u32, instances: Vec<InstanceV4> },
+        Params(GivenParams),
+        Revision(Box<RevisionV4>),
     }
 }
 
@@ -95,7 +104,9 @@ impl Frozen<Record> for RecordV4 {
     fn fits(record: &Record) -> bool {
         match record {
             Record::Forager(forager) => ForagerRecordV4::fits(forager),
-            Record::Workflow(WorkflowRecord::Repeat { .. }) => true,
+            Record::Workflow(
+                WorkflowRecord::Repeat { .. } | WorkflowRecord::Params(_) | WorkflowRecord::Revision(_),
+            ) => true,
             Record::Workflow(WorkflowRecord::Flow(FlowRecord::Options(nodes))) => {
                 nodes.iter().all(|(_, options)| NodeOptionsV4::fits(options))
             }
@@ -117,6 +128,8 @@ impl Frozen<Record> for RecordV4 {
             Record::Workflow(WorkflowRecord::Expanded { node, instances }) => {
                 Self::Expanded { node: node.0, instances: Frozen::freeze(instances) }
             }
+            Record::Workflow(WorkflowRecord::Params(params)) => Self::Params(params.clone()),
+            Record::Workflow(WorkflowRecord::Revision(revision)) => Self::Revision(Frozen::freeze(revision)),
             older => unreachable!("{older:?} is not a record of format version 4"),
         }
     }
@@ -125,6 +138,8 @@ impl Frozen<Record> for RecordV4 {
         match self {
             Self::Forager(forager) => Record::Forager(forager.thaw()),
             Self::Repeat { node, count } => Record::Workflow(WorkflowRecord::Repeat { node: node.thaw(), count }),
+            Self::Params(params) => Record::Workflow(WorkflowRecord::Params(params)),
+            Self::Revision(revision) => Record::Workflow(WorkflowRecord::Revision(revision.thaw())),
             Self::Options(nodes) => FlowRecord::Options(nodes.thaw()).into(),
             Self::Instances(instances) => Record::Instances(instances.thaw()),
             Self::Expanded { node, instances } => {

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use antfarm_model::{
-    Constraints, ContentDigest, Control, Elapsed, GraphDefinition, GraphNo, Labels, Name, NodeDefinition, NodeFiles,
-    NodeNo, OnDeadline, OnFailure, WallTime, label_bytes,
+    Constraints, ContentDigest, Control, Elapsed, GivenParams, GraphDefinition, GraphNo, Labels, Name, NodeDefinition,
+    NodeFiles, NodeNo, OnDeadline, OnFailure, WallTime, label_bytes,
 };
 
 use super::flow::FlowRecord;
@@ -13,7 +13,7 @@ use super::{Record, Records, concat};
 use crate::collections::{Chunked, SharedMap};
 use crate::state::{
     Anchor, Checkpoint, Core, Counts, Gate, GraphPhase, GraphRecord, Instance, InstanceId, NodeProgress, RestoredGraph,
-    RestoredRecord, ResultIndex, Shape, ToolUse, files_bytes,
+    RestoredRecord, ResultIndex, Revision, Shape, ToolUse, files_bytes,
 };
 
 /// The approximate size limit of a record. A single element may exceed it.
@@ -57,6 +57,8 @@ pub(crate) enum WorkflowRecord {
     Bundle(ContentDigest),
     Files(Vec<(NodeNo, Arc<NodeFiles>)>),
     Flow(FlowRecord),
+    Params(GivenParams),
+    Revision(Arc<Revision>),
     /// `count` more copies of the last instance of the graph, or of its expanded `node`.
     Repeat {
         node: Option<NodeNo>,
@@ -68,7 +70,8 @@ impl WorkflowRecord {
     /// The records that add newer fields to a graph's `GraphHead`.
     pub(super) fn of_head(graph: &GraphRecord) -> impl Iterator<Item = Self> {
         let retried = graph.shape.anchor().retried_at.map(|at| Self::Retried { run: graph.run, at });
-        retried.into_iter().chain(graph.item_keys.then_some(Self::ItemKeys))
+        let revisions = graph.revisions.iter().cloned().map(Self::Revision);
+        retried.into_iter().chain(graph.item_keys.then_some(Self::ItemKeys)).chain(revisions)
     }
 
     pub(super) fn restored(graph: &GraphRecord) -> impl Iterator<Item = Record> + use<> {
@@ -125,6 +128,7 @@ pub(super) fn node_records(shape: &Shape) -> impl Iterator<Item = Record> + Send
     let added = added
         .chain(shape.bundle().map(WorkflowRecord::Bundle))
         .chain(files)
+        .chain(shape.params().map(|params| WorkflowRecord::Params(GivenParams::clone(params))))
         .chain(FlowRecord::of_shape(shape).map(WorkflowRecord::Flow));
     pieces(shape.nodes().take(shape.submitted_count()).map(|(_, spec)| spec.to_node()), size_of_node)
         .map(Record::Nodes)
@@ -191,6 +195,8 @@ pub(super) struct GraphBody {
     bundle: Option<ContentDigest>,
     files: Vec<(NodeNo, Arc<NodeFiles>)>,
     flow: Vec<FlowRecord>,
+    params: GivenParams,
+    revisions: Vec<Arc<Revision>>,
 }
 
 impl GraphBody {
@@ -213,6 +219,8 @@ impl GraphBody {
                 }
             }
             WorkflowRecord::Bundle(digest) => self.bundle = Some(digest),
+            WorkflowRecord::Params(params) => self.params = params,
+            WorkflowRecord::Revision(revision) => self.revisions.push(revision),
             WorkflowRecord::Files(files) => self.files.extend(files),
             WorkflowRecord::Flow(record) => self.flow.push(record),
             WorkflowRecord::Restored(record) => self.restored.push(record),
@@ -226,7 +234,13 @@ impl GraphBody {
         let Self { nodes, progress, instances, controls, constraints, retried, expanded, gates, item_keys, .. } = self;
         let (restored, waived_until) = RestoredGraph::load(self.restored);
         let GraphHead { id, on_failure, on_deadline, .. } = head;
-        let graph = GraphDefinition { on_failure, on_deadline, bundle: self.bundle, ..GraphDefinition::new(id, nodes) };
+        let graph = GraphDefinition {
+            on_failure,
+            on_deadline,
+            bundle: self.bundle,
+            params: self.params,
+            ..GraphDefinition::new(id, nodes)
+        };
         let mut graph = graph.with(controls, constraints).ok()?;
         for (node, files) in self.files {
             graph.nodes.get_mut(node.0 as usize)?.files = Some(files);
@@ -263,6 +277,7 @@ impl GraphBody {
             answers: SharedMap::default(),
             cleaning_up: false,
             run: retried.map_or(1, |(run, _)| run),
+            revisions: self.revisions,
             item_keys,
             restored,
             large_arguments: SharedMap::default(),

@@ -140,7 +140,7 @@ impl History {
                     0 => Command::Cancel { graph, cleanup: None },
                     1 => Command::RemoveGraph { graph, dedupe_window: Span(1) },
                     2..=4 => Command::Resume { graph, deadlines: None },
-                    _ => Command::RetryGraph(Retry { graph, run, from, repeat_irrevocable: true }),
+                    _ => Command::from(Retry { graph, run, from, repeat_irrevocable: true }),
                 })
             }
             Action::Work

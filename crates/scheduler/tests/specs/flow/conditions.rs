@@ -85,7 +85,7 @@ fn a_verdict_counts_once_and_only_for_its_run() {
         p.cluster.succeed(FORAGER, p.attempt("check"), r#"{"rows":0}"#).expect("it is open");
         p.cluster.finish_backlog();
         let stale = p.evaluations().remove(0);
-        p.cluster.apply(vec![Command::Cancel { graph: GRAPH, cleanup: None }, Command::RetryGraph(p.request(None))]);
+        p.cluster.apply(vec![Command::Cancel { graph: GRAPH, cleanup: None }, Command::from(p.request(None))]);
         p.cluster.finish_backlog();
         let fresh = p.evaluations().remove(0);
         let answers = p.cluster.apply(vec![stale, fresh.clone(), fresh]);

@@ -101,7 +101,7 @@ fn final_states(graph: &str, budget: u32, choices: Vec<Choice>) -> BTreeSet<Stri
                     return p.states().split(' ').map(str::to_owned).collect();
                 }
                 assert!(p.graph().run() < 50, "{}", p.states());
-                let retried = p.cluster.apply_one(Command::RetryGraph(p.request(None)));
+                let retried = p.cluster.apply_one(Command::from(p.request(None)));
                 assert!(retried.is_ok(), "{retried:?}: {}", p.states());
             }
             continue;

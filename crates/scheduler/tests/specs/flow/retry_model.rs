@@ -192,7 +192,7 @@ fn compare(graph: &[Node], retries: &[Option<usize>], budget: u32, step: fn(&mut
             continue;
         }
         let request = p.request(from.map(|at| format!("n{at}")).as_deref());
-        assert_eq!(p.cluster.apply_one(Command::RetryGraph(request)), Ok(Reply::Retried { new: true }));
+        assert_eq!(p.cluster.apply_one(Command::from(request)), Ok(Reply::Retried { new: true }));
         let wanted = expected(graph, p.graph().run(), &ends, *from);
         ends = actual(graph, p, step);
         assert_eq!(ends, wanted, "run {} from {from:?} of {graph:?}", p.graph().run());

@@ -21,7 +21,7 @@ fn usage_counts_once_and_survives_a_retry_a_snapshot_and_the_archive() {
     cluster.fail(F, attempt).expect("it is open");
     cluster.fail_over();
     let graph = attempt.instance.graph;
-    let retry = Command::RetryGraph(Retry { graph, run: 1, from: None, repeat_irrevocable: false });
+    let retry = Command::from(Retry { graph, run: 1, from: None, repeat_irrevocable: false });
     cluster.apply(vec![retry, report(F, USAGE)]);
     cluster.run_all("1");
 

@@ -84,7 +84,7 @@ fn each_irrevocable_item_needs_a_decision_if_its_list_is_computed_only_after_the
     assert_eq!(graph_state(&cluster), GraphState::Succeeded);
 
     cluster
-        .apply_one(Command::RetryGraph(Retry {
+        .apply_one(Command::from(Retry {
             graph: G,
             run: 1,
             from: Some(old.id("g", "list").node),
@@ -190,7 +190,7 @@ fn a_restored_graph_keeps_dependency_order_when_a_dependency_fails_and_the_graph
             (GraphState::Failed, [Succeeded, Skipped])
         );
         cluster
-            .apply_one(Command::RetryGraph(Retry { graph: G, run: 1, from: None, repeat_irrevocable: false }))
+            .apply_one(Command::from(Retry { graph: G, run: 1, from: None, repeat_irrevocable: false }))
             .expect("it repeats no payment");
         assert_eq!(cluster.work(), ["g/a to f"]);
         cluster.run_all("1");
@@ -331,7 +331,7 @@ fn a_late_decision_does_not_settle_the_child_that_a_retry_has_started() {
     let fence = cluster.instance(cluster.id("g", "sub.pay")).closed.last().expect("it has a placeholder").fence;
     decide_item(&mut cluster, "sub.pay", 0, succeed("1"));
     let retry = Retry { graph: G, run: 1, from: Some(cluster.id("g", "sub").node), repeat_irrevocable: true };
-    cluster.apply_one(Command::RetryGraph(retry)).expect("it has finished");
+    cluster.apply_one(Command::from(retry)).expect("it has finished");
     evaluate(&mut cluster);
     let late = AttemptId { instance: cluster.id("g", "sub.pay"), fence };
     assert_eq!(cluster.decide(late, succeed("1")), Err(Refusal::WrongFence));

@@ -6,7 +6,7 @@ use antfarm_api::views::{CountsView, WarningView};
 use antfarm_model::document::{self, Format, Listed, ReadOptions, Tree};
 use antfarm_model::{Fault, GraphDefinition, Limits, Name, SHELL_TOOL, Span, WallTime};
 use antfarm_planted::{Bug, planted};
-use antfarm_scheduler::GraphSource;
+use antfarm_scheduler::{GraphSource, Rule};
 use axum::http::{HeaderMap, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
@@ -87,7 +87,7 @@ pub(crate) fn requested_wait(headers: &HeaderMap) -> Result<Option<Duration>, Pr
 }
 
 /// Takes the format from `Content-Type`, and `id`, `bundle` and `param.NAME` from the query.
-fn read_options(headers: &HeaderMap, query: Vec<(String, String)>) -> Result<ReadOptions, Problem> {
+pub(super) fn read_options(headers: &HeaderMap, query: Vec<(String, String)>) -> Result<ReadOptions, Problem> {
     let content_type = headers.get(header::CONTENT_TYPE).and_then(|value| value.to_str().ok());
     let mut options = ReadOptions::new(content_type.map_or(Format::Detect, Format::of_media_type));
     for (key, value) in query {
@@ -143,7 +143,17 @@ impl Api {
         let now = self.shared.published_wall().unwrap_or_else(|| replica.read(antfarm_scheduler::State::wall));
         let is_small = body.len() <= MAX_INLINE_BYTES && !document::may_expand(&body);
         let read = move || {
-            read(&body, &Reader { limits, known: &known, now, was_removed: &|graph| was_removed(&replica, graph) })
+            let records_params = replica.read(|state| state.follows(Rule::Revisions));
+            read(
+                &body,
+                &Reader {
+                    limits,
+                    known: &known,
+                    now,
+                    records_params,
+                    was_removed: &|graph| was_removed(&replica, graph),
+                },
+            )
         };
         if is_small { read() } else { self.run_with_parse_permit(read).await? }
     }
@@ -203,18 +213,21 @@ pub(crate) struct Reader<'a> {
     /// The sorted names of the tools with a manifest.
     pub(crate) known: &'a [String],
     pub(crate) now: WallTime,
+    /// Whether the feature level lets a graph keep the values of its parameters.
+    pub(crate) records_params: bool,
     pub(crate) was_removed: &'a dyn Fn(&GraphDefinition) -> bool,
 }
 
 impl Reader<'_> {
     /// Parses and validates a graph. On failure, returns all errors, including unknown tools.
     pub(crate) fn read(&self, body: &[u8], options: &ReadOptions) -> Result<ParsedGraph, Vec<Fault>> {
-        let Self { ref limits, known, now, was_removed } = *self;
+        let Self { ref limits, known, now, records_params, was_removed } = *self;
         let parsed = document::read_graph_with_warnings(body, limits, options);
         let tree =
             || if options.format == Format::Ndjson { None } else { document::expand(body, limits, options).ok() };
         match parsed {
-            Ok((graph, about_text)) if uses_only(&graph, known) || was_removed(&graph) => {
+            Ok((mut graph, about_text)) if uses_only(&graph, known) || was_removed(&graph) => {
+                graph.params.retain(|_, _| records_params);
                 let bytes = GraphSource::encode_graph(&graph);
                 let demand = Demand::of_graph(&graph, bytes.len());
                 Ok(ParsedGraph {
@@ -281,7 +294,13 @@ mod tests {
     fn validation_errors(body: &str, is_ndjson: bool) -> Vec<String> {
         let known = ["echo".to_owned(), "sleep".to_owned()];
         let options = ReadOptions::new(if is_ndjson { Format::Ndjson } else { Format::Detect });
-        let reader = Reader { limits: Limits::default(), known: &known, now: WallTime(0), was_removed: &|_| false };
+        let reader = Reader {
+            limits: Limits::default(),
+            known: &known,
+            now: WallTime(0),
+            records_params: true,
+            was_removed: &|_| false,
+        };
         match reader.read(body.as_bytes(), &options) {
             Ok(_) => Vec::new(),
             Err(errors) => errors.iter().map(ToString::to_string).collect(),

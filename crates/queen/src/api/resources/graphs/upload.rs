@@ -141,6 +141,11 @@ impl Api {
     }
 
     async fn upload_graph(&self, upload: Upload) -> Result<bool, Problem> {
+        self.propose_graph(self.upload_document(upload).await?).await
+    }
+
+    /// Proposes the parts of an encoded graph, and waits until the queens have decoded it.
+    pub(super) async fn upload_document(&self, upload: Upload) -> Result<GraphSource, Problem> {
         let id = upload.id;
         let part = |part, parts, bytes| Command::Upload { upload: id, part, bytes, parts };
         let source = self.propose_parts(upload, part).await?;
@@ -148,7 +153,7 @@ impl Api {
             // Waiting is only an optimization: a queen that has not decoded the graph yet delays `apply` until it has.
             let _ = timeout(DECODE_TIMEOUT, self.shared.replica.drafted(id)).await;
         }
-        self.propose_graph(source).await
+        Ok(source)
     }
 
     /// Proposes the parts that the state lacks, and returns the source for the final command. A single part goes into

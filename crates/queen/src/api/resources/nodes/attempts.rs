@@ -3,7 +3,7 @@
 use antfarm_api::requests::NoQuery;
 use antfarm_api::views::{Attempt, AttemptList, DecidedView, OlderView};
 use antfarm_api::{AttemptState, view};
-use antfarm_model::failure_cause;
+use antfarm_model::{Fence, failure_cause};
 use antfarm_scheduler::{AttemptId, AttemptTimes, ClosedAttempt, Decided, Ending, Instance, InstanceId};
 use axum::Json;
 use axum::extract::Path;
@@ -12,6 +12,7 @@ use super::manner::manner;
 use super::wording::for_display;
 use crate::api::Api;
 use crate::api::http::problem::Problem;
+use crate::api::resources::graphs::retry_plan::revision_view;
 use crate::api::resources::graphs::snapshot::{GraphSnapshot, NodeRef};
 use crate::convert::ToApi;
 
@@ -38,6 +39,9 @@ pub(crate) async fn list(
         instance.closed.iter().map(|attempt| closed(&snapshot, instance, attempt)).collect();
     attempts.extend(api.open_attempts(&snapshot, id));
     attempts.sort_by_key(|view| view.fence);
+    for attempt in &mut attempts {
+        attempt.revision = revision_view(&snapshot.graph, snapshot.graph.revision_at(Fence(attempt.fence)));
+    }
     let outputs = snapshot.outputs(NodeRef { node: id.node, index: Some(id.index) });
     let stored_by = instance.outputs().map(|outputs| outputs.key.fence.0);
     if let Some(attempt) = attempts.iter_mut().find(|attempt| stored_by == Some(attempt.fence)) {

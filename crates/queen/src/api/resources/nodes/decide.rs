@@ -79,7 +79,7 @@ impl Api {
     }
 }
 
-pub(super) fn bounded_text(name: &str, text: &str, otherwise: &str) -> Result<Arc<str>, Problem> {
+pub(crate) fn bounded_text(name: &str, text: &str, otherwise: &str) -> Result<Arc<str>, Problem> {
     match text.len() {
         0 => Ok(otherwise.into()),
         1..=MAX_TEXT_BYTES => Ok(text.into()),

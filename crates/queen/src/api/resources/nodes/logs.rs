@@ -99,6 +99,7 @@ impl Api {
                 "{node} has no recorded attempt with fencing token {fence}: `antfarm node show` lists its attempts"
             ))
         })?;
+        let attempt = snapshot.graph.as_assigned(attempt).unwrap_or(attempt);
         let (is_open, is_lost) = (ending.is_none(), ending == Some(Ending::Lost));
         let archived = match &snapshot.archived {
             Some(graph) => self.read_archive(graph.log(attempt)).await?,

@@ -14,14 +14,23 @@ frozen! {
         on_deadline: OnDeadlineV1,
         nodes: LongList<NodeV1>,
     }
-    apart max_parallel, bundle, on_cancel, result;
+    apart max_parallel, bundle, on_cancel, params, result;
 }
 
 impl GraphV1 {
     /// Serializes like `GraphV1::freeze(graph)` without copying the nodes.
     pub(in crate::storage) fn borrowed(graph: &GraphDefinition) -> impl Serialize {
-        let GraphDefinition { id, on_failure, on_deadline, nodes, max_parallel: _, bundle: _, on_cancel: _, result: _ } =
-            graph;
+        let GraphDefinition {
+            id,
+            on_failure,
+            on_deadline,
+            nodes,
+            max_parallel: _,
+            bundle: _,
+            on_cancel: _,
+            params: _,
+            result: _,
+        } = graph;
         (id, OnFailureV1::freeze(on_failure), OnDeadlineV1::freeze(on_deadline), FrozenSlice::<_, NodeV1>::new(nodes))
     }
 }

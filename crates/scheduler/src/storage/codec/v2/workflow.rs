@@ -59,5 +59,6 @@ frozen! {
         Requires(requires: Vec<(u32, Box<LabelsV2>)>),
     }
     except WorkflowRecord::ItemKeys | WorkflowRecord::Restored(_) | WorkflowRecord::Bundle(_) | WorkflowRecord::Files(_)
-        | WorkflowRecord::Flow(_) | WorkflowRecord::Repeat { .. }
+        | WorkflowRecord::Flow(_) | WorkflowRecord::Repeat { .. } | WorkflowRecord::Params(_)
+        | WorkflowRecord::Revision(_)
 }

@@ -44,7 +44,7 @@ pub(super) struct Param<'a> {
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Type {
+pub(super) enum Type {
     String,
     Number,
     Boolean,
@@ -52,7 +52,7 @@ enum Type {
     Map,
 }
 
-const TYPES: [(&str, Type); 5] = [
+pub(super) const TYPES: [(&str, Type); 5] = [
     ("string", Type::String),
     ("number", Type::Number),
     ("boolean", Type::Boolean),

@@ -170,7 +170,8 @@ fn referenced_node(target: &str) -> &str {
     target.split(['#', '[']).next().unwrap_or_default()
 }
 
-fn has_items(node: &Tree<'_>) -> bool {
+/// Whether the node has `for_each` or `array`.
+pub(super) fn has_items(node: &Tree<'_>) -> bool {
     node.field("for_each").or_else(|| node.field("array")).is_some()
 }
 

@@ -11,6 +11,7 @@ use super::{Bundle, compile_nested};
 use crate::document::bounds::Bounds;
 use crate::document::conditions::Conditions;
 use crate::document::errors::Errors;
+use crate::document::lint::has_items;
 use crate::document::params::Params;
 use crate::document::path::Path;
 use crate::document::place::Place;
@@ -89,8 +90,7 @@ pub(super) fn read<'t>(
     let (tree, mut document) = (Tree { value: Value::Map(entries), position: place.tree.position }, String::new());
     tree.write_json(&mut document);
     let needs_level_4 = written::level_4_field(&tree).is_some();
-    let has_items = node.tree.field("for_each").or(node.tree.field("array")).is_some();
-    let prefix_len = outer.prefix_len + name.len() + 1 + if has_items { INDEX_LENGTH } else { 0 };
+    let prefix_len = outer.prefix_len + name.len() + 1 + if has_items(node.tree) { INDEX_LENGTH } else { 0 };
     let (args, nesting) =
         (arguments(node, errors)?, Nesting { depth: outer.depth + 1, prefix_len, imports: &imports, ..outer });
     let child = errors.nested(place.path, |errors| compile(tree, args, nesting, limits, errors))?;
@@ -111,7 +111,7 @@ pub(super) fn outputs_of<'t>(node: &'t Tree<'t>) -> Option<&'t Tree<'t>> {
     let Some(graph) = node.field("graph") else { return node.field("outputs") };
     let Value::String(target) = &graph.field("result")?.only_field("$ref")?.value else { return None };
     let (_, inner) = nodes_of(graph).find(|(name, _)| target.split('#').next() == Some(name))?;
-    outputs_of(inner).filter(|_| inner.field("for_each").or(inner.field("array")).is_none())
+    outputs_of(inner).filter(|_| !has_items(inner))
 }
 
 fn nodes_of<'t>(graph: &'t Tree<'t>) -> impl Iterator<Item = (&'t str, &'t Tree<'t>)> {

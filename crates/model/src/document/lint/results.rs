@@ -7,7 +7,7 @@ use super::{has_items, is_optional, referenced_node};
 use crate::document::conditions::{Conditions, Uses};
 use crate::document::graph::control::Trigger;
 use crate::document::graph::run::is_plain_run;
-use crate::document::params::REQUIRED_KEY;
+use crate::document::params::{self, REQUIRED_KEY};
 use crate::document::{Tree, Value};
 
 /// Words in a command that show that it deletes something.
@@ -51,13 +51,13 @@ fn result_type(node: &Tree<'_>) -> Option<Type> {
 }
 
 fn param_type(declaration: &Tree<'_>) -> Option<Type> {
-    match declaration.only_field(REQUIRED_KEY).map(Tree::as_str) {
-        None => type_of(declaration),
-        Some(Some("string")) => Some(Type::String),
-        Some(Some("number")) => Some(Type::Number),
-        Some(Some("boolean")) => Some(Type::Bool),
-        Some(Some("list")) => Some(Type::List),
-        Some(_) => None,
+    let Some(required) = declaration.only_field(REQUIRED_KEY) else { return type_of(declaration) };
+    match params::TYPES.iter().find(|(name, _)| required.as_str() == Some(name))?.1 {
+        params::Type::String => Some(Type::String),
+        params::Type::Number => Some(Type::Number),
+        params::Type::Boolean => Some(Type::Bool),
+        params::Type::List => Some(Type::List),
+        params::Type::Map => None,
     }
 }
 

@@ -1,18 +1,27 @@
-//! Warnings about a valid graph: deadlines that its own timeouts could make it miss.
+//! Warnings about a valid graph: deadlines that its own timeouts could make it miss, and other likely mistakes.
+
+mod approvals;
 
 use crate::{Fault, GraphDefinition, NodeDefinition, Span, WallTime};
+pub(crate) use approvals::ignored_rejection;
 
 impl GraphDefinition {
     /// The maximum number of warnings reported for one graph.
     pub const MAX_WARNINGS: usize = 20;
 
     /// Returns a warning for each deadline that the graph would miss if every attempt used its whole timeout and none
-    /// was retried, and for likely mistakes in inputs and outputs. Returns at most [`Self::MAX_WARNINGS`] warnings.
+    /// was retried, for likely mistakes in inputs and outputs, and for a node that runs although an optional approval in
+    /// its `after` is rejected. Returns at most [`Self::MAX_WARNINGS`] warnings.
     ///
     /// Assumes that a node without its own timeout takes no time, and that a node ends by its deadline. Takes time
     /// linear in nodes and dependencies.
     pub fn warnings(&self, now: WallTime) -> Vec<Fault> {
-        self.deadline_warnings(now).into_iter().chain(self.file_warnings()).take(Self::MAX_WARNINGS).collect()
+        self.deadline_warnings(now)
+            .into_iter()
+            .chain(self.file_warnings())
+            .chain(self.approval_warnings())
+            .take(Self::MAX_WARNINGS)
+            .collect()
     }
 
     fn deadline_warnings(&self, now: WallTime) -> Vec<Fault> {

@@ -56,7 +56,7 @@ impl Warnings<'_> {
     ) {
         let Some(nodes) = graph.field("nodes") else { return };
         let scope = Scope::new(graph, nodes, implied, parent, speller);
-        let (mut about_order, mut positions) = (order::warnings(nodes, self.conditions), 0..);
+        let (mut about_order, mut positions) = (order::warnings(nodes, parent.is_some(), self.conditions), 0..);
         for_each_child(nodes, &Path::Key(path, "nodes"), |node, path| {
             if self.is_full() {
                 return;

@@ -1,14 +1,18 @@
 //! Natural spellings that would succeed with a wrong result get a warning, and the advised spellings get none.
 
 use antfarm_model::document::{self, ReadOptions};
-use antfarm_model::{FilePath, GraphDefinition, Limits};
+use antfarm_model::{FilePath, GraphDefinition, Limits, WallTime};
 use expect_test::expect;
 
 use crate::lines;
 use crate::lint::warnings;
 
+/// The warnings about the text and about the compiled graph, which the CLI and the API show together.
 fn of_nodes(nodes: &str) -> String {
-    let all = warnings(&format!("params: {{dry: true, n: 1, day: x}}\nnodes: {{{nodes}}}"));
+    let text = format!("id: g\nparams: {{dry: true, n: 1, day: x}}\nnodes: {{{nodes}}}");
+    let read = document::read_graph_with_warnings(text.as_bytes(), &Limits::default(), &ReadOptions::default());
+    let (graph, mut all) = read.unwrap_or_else(|errors| panic!("{}", lines(&errors)));
+    all.extend(graph.warnings(WallTime(0)));
     all.iter().map(|warning| format!("{}: {}", warning.path, warning.message)).collect::<Vec<_>>().join("\n")
 }
 
@@ -85,6 +89,10 @@ fn every_node_that_would_run_after_a_rejection_gets_a_warning() {
         "a: {tool: t, after: asks}",
         "a: {tool: t, after: all}",
         "a: {tool: t, if: results.all != null}",
+        "a: {tool: t, after: go, args: {$ref: 'go#/x'}}",
+        "a: {tool: t, after: all, args: {$ref: 'all[0]'}}",
+        "a: {graph: {nodes: {ok: {approval: {prompt: x}, optional: true}, b: {tool: t, after: ok}}}}",
+        "b: {tool: t, after: stage, when: always}, a: {tool: t, after: [go, b]}",
     ];
     let right = [
         "a: {tool: t, after: stage, args: {$ref: go}}",
@@ -93,6 +101,7 @@ fn every_node_that_would_run_after_a_rejection_gets_a_warning() {
         "a: {tool: t, for_each: {$ref: go}}",
         "a: {tool: t, if: 'results[\"all\"].all(it, it != null)'}",
         "a: {tool: t, after: plain}",
+        "b: {tool: t, after: stage}, a: {tool: t, after: [go, b]}",
     ];
     expect![[r#"
         nodes.a.after: go is optional, so this node also runs after a rejection; add if: results["go"] != null
@@ -103,6 +112,10 @@ fn every_node_that_would_run_after_a_rejection_gets_a_warning() {
         nodes.a.after: asks is optional, so this node also runs after a rejection in its sub-graph; give that a result, and add if: results["asks"] != null
         nodes.a.after: all is optional, so this node also runs after a rejection; add if: results["all"].all(it, it != null)
         nodes.a.if: the result of all is a list even if its items fail; write results["all"].all(it, it != null)
+        nodes.a.after: go is optional, so this node also runs after a rejection; add if: results["go"] != null
+        nodes.a.after: all is optional, so this node also runs after a rejection; add if: results["all"].all(it, it != null)
+        nodes.a.graph.nodes.b.after: ok is optional, so this node also runs after a rejection; add if: results["ok"] != null
+        nodes.a.after: go is optional, so this node also runs after a rejection; add if: results["go"] != null
     "#]].assert_eq(&compare(base, &wrong, &right));
 }
 
@@ -235,7 +248,7 @@ fn the_warnings_cover_sub_graphs_and_the_list_form() {
 fn a_graph_with_thousands_of_guards_and_alerts_gets_a_bounded_number_of_warnings() {
     let group = |at: u32| {
         format!(
-            "go{at}: {{approval: {{prompt: x}}, optional: true, if: true}}, a{at}: {{tool: t, after: go{at}}},
+            "go{at}: {{approval: {{prompt: x}}, optional: true, if: true}}, a{at}: {{tool: t, args: {{$ref: go{at}}}}},
             b{at}: {{tool: t, when: failure, args: {{$ref: a{at}}}}}"
         )
     };

@@ -1,7 +1,10 @@
-//! Warnings for a graph whose timeouts could make it miss a deadline.
+//! The warnings about a compiled graph.
 
-use antfarm_model::{Graph, Limits, WallTime, document};
+use antfarm_model::document::{self, ReadOptions};
+use antfarm_model::{Graph, Limits, WallTime};
 use expect_test::{Expect, expect};
+
+use crate::lines;
 
 /// 2030-01-01T00:00:00Z.
 const NOW: WallTime = WallTime(1_893_456_000_000);
@@ -80,4 +83,23 @@ fn a_chain_of_100000_nodes_is_fully_checked_and_yields_a_bounded_number_of_warni
     assert_eq!(graph.warnings(NOW).len(), 0, "100,000 s are less than 27 h, and the first deadlines are near the end");
     let late = WallTime(NOW.0 + 27 * 3_600_000 - 1_000);
     assert_eq!(graph.warnings(late).len(), Graph::MAX_WARNINGS);
+}
+
+fn of_definition(nodes: &str) -> String {
+    let text = format!("id: g\nnodes:\n{nodes}");
+    let graph = document::read_graph(text.as_bytes(), &Limits::default(), &ReadOptions::default());
+    lines(&graph.expect("a good graph").warnings(NOW))
+}
+
+#[test]
+fn a_node_after_an_optional_approval_gets_a_warning_without_the_lint() {
+    let nodes = "
+  go: {approval: {prompt: x}, optional: true}
+  asks: {optional: true, graph: {nodes: {ok: {approval: {prompt: x}}}}}
+  a: {tool: t, after: go}
+  b: {tool: t, after: asks}
+  guarded: {tool: t, after: go, if: results.go != null}";
+    expect![[r#"
+        nodes.a.after: go is optional, so this node also runs after a rejection; add if: results["go"] != null
+        nodes.b.after: asks is optional, so this node also runs after a rejection in its sub-graph; give that a result, and add if: results["asks"] != null"#]].assert_eq(&of_definition(nodes));
 }

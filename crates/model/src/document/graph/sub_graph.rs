@@ -106,6 +106,15 @@ pub(super) fn read<'t>(
     })
 }
 
+impl SubGraph {
+    /// Whether a rejection inside it fails its node.
+    pub(crate) fn has_required_approval(&self) -> bool {
+        let mut asks = false;
+        self.for_each_node(|node| asks |= node.is_required_approval());
+        asks
+    }
+}
+
 /// The `outputs` of a node. With `graph`, they are those of the single instance that the sub-graph's `result` names.
 pub(super) fn outputs_of<'t>(node: &'t Tree<'t>) -> Option<&'t Tree<'t>> {
     let Some(graph) = node.field("graph") else { return node.field("outputs") };

@@ -3,12 +3,13 @@
 use std::collections::BTreeMap;
 
 use super::outline::{Node, Outline};
-use super::{for_each_child, is_optional};
+use super::{for_each_child, has_items, is_optional};
 use crate::GraphDefinition;
 use crate::document::conditions::Conditions;
 use crate::document::graph::control::Trigger;
 use crate::document::path::Path;
 use crate::document::{Tree, written};
+use crate::warnings::ignored_rejection;
 
 /// How many alerts and clean-ups of one graph are examined. Each takes time linear in the graph.
 const MAX_HANDLERS: usize = 16;
@@ -17,7 +18,11 @@ const MAX_HANDLERS: usize = 16;
 const MAX_LISTED: usize = 8;
 
 /// The warnings by the position of their node, each with its field.
-pub(super) fn warnings(nodes: &Tree<'_>, conditions: &Conditions) -> BTreeMap<usize, (&'static str, String)> {
+pub(super) fn warnings(
+    nodes: &Tree<'_>,
+    is_sub_graph: bool,
+    conditions: &Conditions,
+) -> BTreeMap<usize, (&'static str, String)> {
     let mut has_rules = false;
     for_each_child(nodes, &Path::Root, |node, _| has_rules |= node.field("when").is_some() || is_optional(node));
     if !has_rules {
@@ -29,7 +34,7 @@ pub(super) fn warnings(nodes: &Tree<'_>, conditions: &Conditions) -> BTreeMap<us
     let handlers = all().filter(|(_, node)| node.is_handler() && !node.has_after()).take(MAX_HANDLERS);
     (handlers.filter_map(|(at, _)| Some((at, ("when", unwatched_nodes(outline, at)?)))))
         .chain(all().filter_map(|(at, node)| Some((at, ("when", guards.revived_branch(node)?)))))
-        .chain(all().filter_map(|(at, _)| Some((at, ("after", guards.ignored_rejection(at)?)))))
+        .chain(all().filter_map(|(at, _)| Some((at, ("after", guards.ignored_rejection(at, is_sub_graph)?)))))
         .take(GraphDefinition::MAX_WARNINGS)
         .collect()
 }
@@ -141,7 +146,7 @@ impl<'o, 't> Guards<'o, 't> {
     }
 
     /// Finds a node that follows an optional approval, although no condition looks at the answer.
-    fn ignored_rejection(&self, at: usize) -> Option<String> {
+    fn ignored_rejection(&self, at: usize, is_sub_graph: bool) -> Option<String> {
         let node = &self.nodes[at];
         let is_ignored = |approval: &&usize| {
             let Some(set) = self.approvals.get(approval).filter(|set| self.tests[at] & **set == 0) else {
@@ -155,12 +160,12 @@ impl<'o, 't> Guards<'o, 't> {
                 Some(Trigger::Failure | Trigger::Always) | None => false,
             }
         };
+        let is_plain = !is_sub_graph && node.trigger == Some(Trigger::Success) && node.tree.field("for_each").is_none();
+        if is_plain && node.only_after.iter().any(|of| is_ignored(&of)) {
+            return None; // `GraphDefinition::warnings` reports it
+        }
         let Node { name, tree, .. } = &self.nodes[*node.dependencies.iter().find(is_ignored)?];
-        let advice = tree.field("graph").map_or("; add", |_| " in its sub-graph; give that a result, and add");
-        let test = if super::has_items(tree) { ".all(it, it != null)" } else { " != null" };
-        Some(format!(
-            "{name:.128} is optional, so this node also runs after a rejection{advice} if: results[\"{name:.128}\"]{test}"
-        ))
+        Some(ignored_rejection(name, tree.field("graph").is_some(), has_items(tree)))
     }
 }
 

@@ -1,6 +1,6 @@
 //! The dependencies between the nodes of a graph that is not validated yet.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::files::written_inputs;
 use super::scope::named_nodes;
@@ -24,6 +24,8 @@ pub(super) struct Node<'t> {
     pub(super) successors: Vec<usize>,
     /// The nodes in its `after`.
     pub(super) after: Vec<usize>,
+    /// Those of them that stay in the compiled `after`, because no reference in its `args` implies them.
+    pub(super) only_after: Vec<usize>,
     /// The nodes whose results its `if` reads, or that hold its `for_each` list.
     pub(super) tested: Vec<usize>,
 }
@@ -41,10 +43,18 @@ impl<'t> Outline<'t> {
             for_each_reference(tree.field("for_each"), &mut |text| tested.extend(find(text)));
             let mut dependencies = [&after[..], &tested[..]].concat();
             dependencies.extend(written_inputs(tree).filter_map(|input| find(input.producer)));
-            for_each_reference(tree.field("args"), &mut |text| dependencies.extend(find(text)));
+            let mut referenced = BTreeSet::new();
+            for_each_reference(tree.field("args"), &mut |text| {
+                dependencies.extend(find(text));
+                referenced.extend(text.split('#').next());
+            });
+            let is_implied = |text: &&str| referenced.contains(text) || referenced.contains(referenced_node(text));
+            let written = items_of(tree.field("after")).iter().filter_map(Tree::as_str);
+            let only_after = written.filter(|text| !is_implied(text)).filter_map(find).collect();
             dependencies.sort_unstable();
             dependencies.dedup();
-            Node { name, tree, trigger: Trigger::written_in(tree), dependencies, successors: Vec::new(), after, tested }
+            let trigger = Trigger::written_in(tree);
+            Node { name, tree, trigger, dependencies, successors: Vec::new(), after, only_after, tested }
         };
         let mut nodes: Vec<Node<'t>> = named.into_iter().map(node).collect();
         for at in 0..nodes.len() {
@@ -112,7 +122,7 @@ pub(super) fn items_of<'t>(field: Option<&'t Tree<'t>>) -> &'t [Tree<'t>] {
     }
 }
 
-fn for_each_reference(tree: Option<&Tree<'_>>, visit: &mut dyn FnMut(&str)) {
+fn for_each_reference<'t>(tree: Option<&'t Tree<'t>>, visit: &mut dyn FnMut(&'t str)) {
     let Some(tree) = tree.filter(|tree| literal::content(tree).is_none()) else { return };
     match tree.only_field("$ref").and_then(Tree::as_str) {
         Some(target) => visit(target),

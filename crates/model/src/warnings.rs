@@ -1,6 +1,7 @@
 //! Warnings about a valid graph: deadlines that its own timeouts could make it miss, and other likely mistakes.
 
 mod approvals;
+mod sensors;
 
 use crate::{Fault, GraphDefinition, NodeDefinition, Span, WallTime};
 pub(crate) use approvals::ignored_rejection;
@@ -10,8 +11,9 @@ impl GraphDefinition {
     pub const MAX_WARNINGS: usize = 20;
 
     /// Returns a warning for each deadline that the graph would miss if every attempt used its whole timeout and none
-    /// was retried, for likely mistakes in inputs and outputs, and for a node that runs although an optional approval in
-    /// its `after` is rejected. Returns at most [`Self::MAX_WARNINGS`] warnings.
+    /// was retried, for a polling command whose retries end long before its deadline, for likely mistakes in inputs and
+    /// outputs, and for a node that runs although an optional approval in its `after` is rejected.
+    /// Returns at most [`Self::MAX_WARNINGS`] warnings.
     ///
     /// Assumes that a node without its own timeout takes no time, and that a node ends by its deadline. Takes time
     /// linear in nodes and dependencies.
@@ -30,7 +32,10 @@ impl GraphDefinition {
         }
         let latest = LatestEnds::of(&self.nodes, now);
         let warning = |(place, node): (usize, &NodeDefinition)| {
-            let message = latest.warning(place, node, node.deadline_from(now)?, now)?;
+            let deadline = node.deadline_from(now)?;
+            let Some(message) = latest.warning(place, node, deadline, now) else {
+                return node.sensor_warning(Span(deadline.0.saturating_sub(latest.start(node, now).0)));
+            };
             Some(Fault { path: format!("nodes.{}.deadline", node.id), position: None, message })
         };
         self.nodes.iter().enumerate().filter_map(warning).take(Self::MAX_WARNINGS).collect()

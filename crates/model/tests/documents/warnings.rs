@@ -103,3 +103,20 @@ fn a_node_after_an_optional_approval_gets_a_warning_without_the_lint() {
         nodes.a.after: go is optional, so this node also runs after a rejection; add if: results["go"] != null
         nodes.b.after: asks is optional, so this node also runs after a rejection in its sub-graph; give that a result, and add if: results["asks"] != null"#]].assert_eq(&of_definition(nodes));
 }
+
+#[test]
+fn a_sensor_whose_retries_end_long_before_its_deadline_gets_a_warning() {
+    let nodes = "
+  few: {run: test -s f || exit 75, backoff: 30s, retries: 10, deadline: 6h}
+  none: {run: test -s f || exit 75, backoff: 30s, deadline: 1m}
+  growing: {run: test -s f || exit 75, retries: 8, deadline: 1h}
+  advised: {run: test -s f || exit 75, backoff: 22s, retries: 1000, deadline: 6h}
+  half: {run: test -s f || exit 75, backoff: 1m, retries: 30, deadline: 1h}
+  late: {run: test -s f || exit 75, backoff: 1m, retries: 60, not_before: 5h, deadline: 6h}
+  endless: {run: test -s f || exit 75, retries: 1}
+  plain: {run: ./load, backoff: 30s, retries: 2, deadline: 6h}";
+    expect![[r#"
+        nodes.few.retries: each poll uses a retry, so the node fails after waiting 5m, long before its deadline; raise retries or backoff, as in retries: 1000 and backoff: 22s
+        nodes.none.retries: each poll uses a retry, so the node fails after waiting 0ms, long before its deadline; raise retries or backoff, as in retries: 1000 and backoff: 1s
+        nodes.growing.retries: each poll uses a retry, so the node fails after waiting 183s, long before its deadline; raise retries or backoff, as in retries: 1000 and backoff: 4s"#]].assert_eq(&of_definition(nodes));
+}

@@ -18,6 +18,6 @@ nodes:
   here: {tool: primes, args: {from: 1, to: 20000}, pin: forager-1, deadline: 2099-01-01T00:00:00Z}
   there: {tool: primes, args: {from: 20001, to: 40000}, pin: forager-2, deadline: 2099-01-01T00:00:00Z}
   count: {tool: echo, args: {"1 to 20000": {$ref: "here#/primes"}, "20001 to 40000": {$ref: "there#/primes"}}}
-  # This deadline has passed, so the node is never assigned and its successor is skipped.
-  too-late: {tool: primes, args: {from: 40001, to: 60000}, deadline: 2013-07-01T00:00:00Z}
+  # No forager has this name, so the node waits until it expires, and its successor is skipped.
+  too-late: {tool: primes, args: {from: 40001, to: 60000}, pin: absent, deadline: 2s}
   more: {tool: echo, args: {"40001 to 60000": {$ref: "too-late#/primes"}}}

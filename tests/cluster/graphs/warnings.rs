@@ -128,8 +128,6 @@ fn the_examples_and_the_manual_get_no_warning() {
             }
         }
     }
-    // One example shows a deadline that has passed.
-    warnings.retain(|warning| !warning.contains("nodes.too-late.deadline"));
     assert!(valid >= 10 && warnings.is_empty(), "{valid} valid documents: {warnings:#?}");
 }
 

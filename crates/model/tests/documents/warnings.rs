@@ -1,7 +1,10 @@
 //! The warnings about a compiled graph.
 
-use antfarm_model::document::{self, ReadOptions};
-use antfarm_model::{Graph, Limits, WallTime};
+use std::fs;
+use std::path::Path;
+
+use antfarm_model::document::{self, Includes, ReadOptions, ScheduleFile};
+use antfarm_model::{ContentDigest, Fault, Graph, Limits, WallTime};
 use expect_test::{Expect, expect};
 
 use crate::lines;
@@ -119,4 +122,38 @@ fn a_sensor_whose_retries_end_long_before_its_deadline_gets_a_warning() {
         nodes.few.retries: each poll uses a retry, so the node fails after waiting 5m, long before its deadline; raise retries or backoff, as in retries: 1000 and backoff: 22s
         nodes.none.retries: each poll uses a retry, so the node fails after waiting 0ms, long before its deadline; raise retries or backoff, as in retries: 1000 and backoff: 1s
         nodes.growing.retries: each poll uses a retry, so the node fails after waiting 183s, long before its deadline; raise retries or backoff, as in retries: 1000 and backoff: 4s"#]].assert_eq(&of_definition(nodes));
+}
+
+#[test]
+fn no_example_gets_a_warning() {
+    let (mut unvisited, mut checked) = (vec![Path::new(env!("CARGO_MANIFEST_DIR")).join("../../examples")], 0);
+    while let Some(path) = unvisited.pop() {
+        if let Ok(entries) = fs::read_dir(&path) {
+            unvisited.extend(entries.map(|entry| entry.expect("an entry can be read").path()));
+        } else if path.extension().is_some_and(|extension| extension == "yaml") && !path.ends_with(SUB_GRAPH) {
+            assert_eq!(lines(&of_example(&path)), "", "{}", path.display());
+            checked += 1;
+        }
+    }
+    assert!(checked >= 10, "{checked}");
+}
+
+/// It is checked as a part of the example that names it.
+const SUB_GRAPH: &str = "samples/sample.yaml";
+
+/// The errors or warnings of a graph. A schedule has none here, because its graph is a file of its own.
+fn of_example(path: &Path) -> Vec<Fault> {
+    let (text, limits) = (fs::read_to_string(path).expect("a text file"), &Limits::default());
+    let mut options = ReadOptions::default();
+    if ScheduleFile::is_schedule(text.as_bytes(), limits, options.format) {
+        return Vec::new();
+    }
+    let mut beside = |name: &str| fs::read(path.with_file_name(name)).map_err(|error| error.to_string());
+    options.includes = Includes::of_document(text.as_bytes(), limits, options.format, &mut beside);
+    options.bundle = Some(ContentDigest([0; 32]));
+    let errors = document::read_graph(text.as_bytes(), limits, &options).err().unwrap_or_default();
+    let required = errors.iter().filter_map(|error| error.path.strip_prefix("params."));
+    options.params.extend(required.map(|name| (name.to_owned(), "1".to_owned())));
+    let read = document::read_graph_with_warnings(text.as_bytes(), limits, &options);
+    read.map_or_else(|errors| errors, |(graph, about_text)| [about_text, graph.warnings(NOW)].concat())
 }

@@ -6,6 +6,7 @@ use std::os::unix::net::UnixListener;
 use std::{fs, io};
 
 use antfarm_files::{EntryKind, Filter, SelectError, check_entries, is_transient, open_file, select};
+use antfarm_model::FilePattern;
 use rustix::fs::{CWD, FileType, Mode};
 use rustix::io::Errno;
 
@@ -151,4 +152,25 @@ fn only_errors_of_the_machine_are_transient() {
         assert!(is_transient(&errno.into()), "{errno}");
     }
     assert!(!is_transient(&Errno::ACCESS.into()) && !is_transient(&io::Error::other("bad content")));
+}
+
+#[test]
+fn the_matcher_for_warnings_selects_the_same_files_as_the_walk() {
+    let names = ["a", "b", "ab", "aab", "a-b", "a,b", ".a", "é", "[a]", "]", "-", "d/a", "d/é", "d/e/ab", "da/b"];
+    let parts = [
+        "", "a", "b", "d", "é", ",", "*", "?", "**", "/", "[a]", "[!a]", "[a-c]", "[]-]", "[^a-]", "[à-ü]", "{a,d}",
+        "{,a*}", "{[,],?b}",
+    ];
+    let root = tree(&names);
+    let texts = parts.iter().flat_map(|a| parts.iter().flat_map(move |b| parts.map(|c| format!("{a}{b}{c}"))));
+    for pattern in texts.filter_map(|text| FilePattern::new(&text).ok()) {
+        let entries = match select(root.path(), std::slice::from_ref(&pattern), Filter::Everything, 1_000) {
+            Err(SelectError::Missing(_)) => Vec::new(),
+            selected => selected.expect("the glob is valid"),
+        };
+        for name in names {
+            let is_selected = entries.iter().any(|entry| entry.path.as_str() == name);
+            assert_eq!(pattern.selects(&path(name)), is_selected, "{pattern:?} on {name:?}");
+        }
+    }
 }

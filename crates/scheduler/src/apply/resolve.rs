@@ -35,10 +35,10 @@ impl Step<'_> {
         let (Some(record), options) = (active, shape.options(node)) else { return };
         let follows_failure =
             || record.gates.get(node.0 as usize).is_some_and(|gate| gate.failures.iter().any(|(of, _)| *of != node));
-        if (shape.when(node) == When::Failure && !follows_failure()) || (options.none_failed && follows_failure()) {
-            return self.skip_untriggered(graph, node);
-        }
-        if record.lacks_success(node) {
+        if (shape.when(node) == When::Failure && !follows_failure())
+            || (options.none_failed && follows_failure())
+            || record.lacks_success(node)
+        {
             return self.skip_untriggered(graph, node);
         }
         if !record.is_reached(node) {

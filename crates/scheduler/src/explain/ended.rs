@@ -49,8 +49,9 @@ impl View<'_> {
             if shape.when(node) == When::Failure {
                 return Cause::NoFailure(shape.node(node).map(|spec| spec.id.to_owned()).unwrap_or_default());
             }
-            without_success = without_success.or(self.graph.lacks_success(node).then_some(node));
-            match self.without_result(node) {
+            let lacks_success = self.graph.lacks_success(node);
+            without_success = without_success.or(lacks_success.then_some(node));
+            match self.without_result(node, lacks_success) {
                 Some((before, InstanceState::Skipped)) => {
                     if shape.options(node).any_succeeded {
                         join = None;
@@ -77,10 +78,10 @@ impl View<'_> {
         }
     }
 
-    /// The node's first dependency that failed or expired, or else the first that was skipped.
-    fn without_result(&self, node: NodeNo) -> Option<(InstanceId, InstanceState)> {
-        let (shape, lacks_success) = (self.graph.shape(), self.graph.lacks_success(node));
-
+    /// The node's first dependency that failed or expired, or else the first that was skipped. An optional one counts
+    /// only for a join that `lacks_success`.
+    fn without_result(&self, node: NodeNo, lacks_success: bool) -> Option<(InstanceId, InstanceState)> {
+        let shape = self.graph.shape();
         let mut skipped = None;
         for (of, needs_result) in shape.node(node)?.dependencies() {
             let count = self.graph.instance_count(of.node);

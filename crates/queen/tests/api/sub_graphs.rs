@@ -168,7 +168,10 @@ async fn only_a_skipped_join_and_its_successors_are_pointed_to_any_succeeded() {
     submit(&cluster, graph).await;
     approve(&client, "a", "1").await;
     finished(&client).await;
-    let advice = Some("if join should run although a branch before it is skipped, give it `when: any_succeeded`");
+    let advice = Some(
+        "if join should run although a branch before it is skipped, give it `when: any_succeeded`, or \
+         `when: none_failed` below feature level 4",
+    );
     for (node, change) in [("b", None), ("c", None), ("join", advice), ("last", advice)] {
         assert_eq!(client.explain("g", node).await.expect("it exists").change.as_deref(), change, "{node}");
     }

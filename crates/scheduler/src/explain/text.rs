@@ -160,7 +160,9 @@ impl Explanation {
             Reason::WaitsFor { .. } => "it becomes ready when its dependencies have succeeded".into(),
             Reason::WaitsForEnd { when, .. } => {
                 let condition = match when {
-                    When::Success => ", if none of them failed",
+                    When::Success => {
+                        ", if none of them failed; with `when: any_succeeded`, one dependency must also succeed"
+                    }
                     When::Failure => ", if one of them failed",
                     When::Always => "",
                 };
@@ -216,7 +218,10 @@ impl Explanation {
             Reason::UploaderSilent { lease_left, effects, .. } => awaits_lease(*effects, *lease_left),
             Reason::NeedsDecision { fence, proven, .. } => decide_command(&self.path, *fence, *proven),
             Reason::Skipped(Cause::ConditionFalse { join: Some(join), .. }) => {
-                format!("if {join} should run although a branch before it is skipped, give it `when: any_succeeded`")
+                format!(
+                    "if {join} should run although a branch before it is skipped, give it `when: any_succeeded`, or \
+                     `when: none_failed` below feature level 4"
+                )
             }
             Reason::Succeeded { .. }
             | Reason::Skipped(Cause::NoFailure(_) | Cause::ConditionFalse { .. } | Cause::NoSuccess { .. }) => {

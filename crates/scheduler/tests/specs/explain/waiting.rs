@@ -1,10 +1,11 @@
 //! Explanations of waiting instances.
 
-use antfarm_model::Span;
-use antfarm_scheduler::Command;
+use antfarm_model::{FeatureLevel, Span};
+use antfarm_scheduler::{Command, State};
 use expect_test::expect;
 
 use super::cluster;
+use crate::pipeline::Pipeline;
 
 #[test]
 fn explain_lists_the_unfinished_dependencies_of_a_waiting_instance() {
@@ -74,4 +75,23 @@ fn explain_shows_the_resume_command_for_an_instance_of_a_paused_graph() {
           → `antfarm graph resume g` resumes it
     "#]]
     .assert_eq(&cluster.explain("g", "a"));
+}
+
+#[test]
+fn explain_says_that_a_waiting_join_needs_a_success() {
+    let graph = "nodes: {a: {tool: work}, b: {tool: work}, join: {tool: work, after: [a, b], when: any_succeeded}}";
+    let pipeline = Pipeline::at_level(graph, State::DEFAULT_WORK_BUDGET, FeatureLevel::V4);
+    expect![[r#"
+        waits_for_end: it waits for a, b
+          → it becomes ready when all nodes upstream of it have ended, if none of them failed; with `when: any_succeeded`, one dependency must also succeed
+    "#]]
+    .assert_eq(&pipeline.cluster.explain("g", "join"));
+}
+
+#[test]
+fn the_advice_for_a_skipped_join_can_be_followed_at_feature_level_3() {
+    let graph = "nodes: {a: {tool: work}, b: {tool: work, if: false}, join: {tool: work, after: [a, b]}}";
+    let pipeline = Pipeline::at_level(graph, State::DEFAULT_WORK_BUDGET, FeatureLevel::V3);
+    let why = pipeline.cluster.explain("g", "join");
+    assert!(why.ends_with("`when: any_succeeded`, or `when: none_failed` below feature level 4\n"), "{why}");
 }

@@ -6,6 +6,7 @@ mod placement;
 mod reason;
 mod resources;
 mod text;
+mod undecided;
 mod words;
 
 use antfarm_model::{Elapsed, Span, WallTime, When};
@@ -94,7 +95,7 @@ struct View<'a> {
 
 impl View<'_> {
     fn waiting(&self) -> Reason {
-        let unresolved = self.unresolved();
+        let unresolved = self.with_undecided(self.unresolved());
         if !unresolved.is_empty() {
             let count = unresolved.len();
             let first = unresolved.into_iter().take(MAX_LISTED).collect();

@@ -165,9 +165,10 @@ pub enum Reason {
     },
     /// The node has a `when` condition, and some upstream nodes have not ended.
     WaitsForEnd {
-        /// The first few dependencies that have not ended or have an unfinished upstream node.
+        /// The first few dependencies that have not ended or have an unfinished upstream node. The upstream instances
+        /// that need a decision come before them, each with a note.
         first: Vec<String>,
-        /// The total number of such dependencies, including those not listed.
+        /// The total number of these, including those not listed.
         count: usize,
         /// The node's `when` condition.
         when: When,

@@ -5,7 +5,8 @@ use antfarm_scheduler::{Command, State};
 use expect_test::expect;
 
 use super::cluster;
-use crate::pipeline::Pipeline;
+use crate::cluster::interrupted;
+use crate::pipeline::{FORAGER, Pipeline};
 
 #[test]
 fn explain_lists_the_unfinished_dependencies_of_a_waiting_instance() {
@@ -94,4 +95,25 @@ fn the_advice_for_a_skipped_join_can_be_followed_at_feature_level_3() {
     let pipeline = Pipeline::at_level(graph, State::DEFAULT_WORK_BUDGET, FeatureLevel::V3);
     let why = pipeline.cluster.explain("g", "join");
     assert!(why.ends_with("`when: any_succeeded`, or `when: none_failed` below feature level 4\n"), "{why}");
+}
+
+#[test]
+fn explain_names_the_decisions_that_a_handler_waits_for() {
+    let graph = "nodes: {pay: {tool: pay}, ship: {tool: work, after: pay}, other: {tool: work},
+        each: {for_each: [1], graph: {nodes: {pay: {tool: pay}}}},
+        alert: {tool: work, when: failure, after: ship}, near: {tool: work, when: always, after: [pay, other]},
+        outer: {tool: work, when: always, after: each}, apart: {tool: work, when: always, after: other}}";
+    let mut pipeline = Pipeline::at_level(graph, State::DEFAULT_WORK_BUDGET, FeatureLevel::V3);
+    for node in ["pay", "each.0.pay"] {
+        let attempt = pipeline.attempt(node);
+        pipeline.cluster.end(FORAGER, attempt, interrupted()).expect("it is open");
+    }
+    pipeline.settle();
+    let reason = |node| pipeline.cluster.explain("g", node).lines().take(1).collect::<String>();
+    expect![[r#"
+        waits_for_end: it waits for pay (needs `antfarm node decide`), ship
+        waits_for_end: it waits for pay (needs `antfarm node decide`), other
+        waits_for_end: it waits for each.0.pay (needs `antfarm node decide`), each
+        waits_for_end: it waits for other"#]]
+    .assert_eq(&["alert", "near", "outer", "apart"].map(reason).join("\n"));
 }

@@ -52,3 +52,14 @@ fn a_waiting_submission_names_its_approval_once_and_answers_survive_a_killed_lea
         + &cluster.antfarm(&["node", "explain", "no/ask"]).exits(0).stderr;
     assert!(hints.contains("node explain no/ask") && !hints.contains("node logs"), "{hints}");
 }
+
+#[test]
+fn approving_with_false_succeeds_and_names_the_command_that_refuses() {
+    let cluster = Cluster::spec().foragers(1).start();
+    let ask = serde_json::json!({"approval": {"prompt": "Go?"}});
+    cluster.submit(&serde_json::json!({"id": "g", "nodes": {"a": ask, "b": ask}}));
+    let warned = cluster.antfarm(&["node", "approve", "g/a", "--value", "false"]).exits(0);
+    assert!(warned.stdout.contains("approved") && warned.stderr.contains("antfarm node reject"), "{}", warned.stderr);
+    let plain = cluster.antfarm(&["node", "approve", "g/b"]).exits(0);
+    assert!(!plain.stderr.contains("warning"), "{}", plain.stderr);
+}

@@ -19,7 +19,7 @@ use crate::exit::Exit;
 pub(super) struct Approve {
     #[command(flatten)]
     answer: Answer,
-    /// The node's result
+    /// The node's result; every value approves, so use `antfarm node reject` to refuse
     #[arg(long, value_name = "JSON", default_value = "true", value_parser = json, allow_negative_numbers = true)]
     value: JsonText,
 }
@@ -54,7 +54,14 @@ impl Approve {
     pub(super) async fn run(&self, client: &Client, console: &Console) -> anyhow::Result<Exit> {
         let (NodePath { graph, node }, RejectRequest { by, why, run }) = (&self.answer.node, self.answer.request());
         let request = ApproveRequest { value: Some(self.value.clone()), by, why, run };
-        print(&client.approve_node(graph, node, &request).await?, "approved", console)
+        let answered = client.approve_node(graph, node, &request).await?;
+        if answered.new && self.value.as_str().trim() == "false" {
+            console.notice(&format!(
+                "antfarm: warning: --value false approves, so the nodes after {node} run unless their `if` tests the \
+                 value; `antfarm graph cancel {graph}` stops them. To refuse an approval, use `antfarm node reject`"
+            ));
+        }
+        print(&answered, "approved", console)
     }
 }
 

@@ -33,6 +33,7 @@ pub use error::{EvaluationError, SyntaxError};
 use path::Path;
 use pattern::Patterns;
 pub use review::{Comparison, Review, Type};
+use tokens::Token;
 
 /// The maximum length of a condition's text.
 pub const MAX_CONDITION_BYTES: usize = 4096;
@@ -57,24 +58,29 @@ pub struct Condition {
     patterns: Arc<Patterns>,
     results: Vec<String>,
     params: Vec<String>,
-    review: Review,
 }
 
 impl Condition {
     /// Parses `text` and checks its variables, functions and patterns. Types are checked during evaluation.
     pub fn parse(text: &str) -> Result<Self, SyntaxError> {
+        Self::parse_and(text, |_, _| ()).map(|(condition, ())| condition)
+    }
+
+    /// Like [`Self::parse`], but also finds what may be wrong with a valid condition.
+    #[doc(hidden)]
+    pub fn parse_with_review(text: &str) -> Result<(Self, Review), SyntaxError> {
+        Self::parse_and(text, |tokens, expression| Review::of(text, tokens, expression))
+    }
+
+    /// `inspect` sees the expression before it has hooks.
+    fn parse_and<T>(text: &str, inspect: impl FnOnce(&[Token], &IdedExpr) -> T) -> Result<(Self, T), SyntaxError> {
         let tokens = tokens::scan(text)?;
         let (paths, patterns) = names::check(text, &tokens)?;
         let mut expression = PrattParser::new().parse(text).map_err(|errors| SyntaxError::of_parser(text, &errors))?;
-        let review = Review::of(text, &tokens, &expression);
+        let found = inspect(&tokens, &expression);
         let fixed_steps = instrument::add_hooks(&mut expression)?;
         let (results, params) = (path::names_in(RESULTS, &paths), path::names_in(PARAMS, &paths));
-        Ok(Self { expression, fixed_steps, paths, patterns: Arc::new(patterns), results, params, review })
-    }
-
-    /// What may be wrong with it, although it is valid.
-    pub fn review(&self) -> &Review {
-        &self.review
+        Ok((Self { expression, fixed_steps, paths, patterns: Arc::new(patterns), results, params }, found))
     }
 
     /// The distinct nodes whose results it reads, in order of first use.

@@ -22,13 +22,13 @@ pub(super) struct Uses {
 
 impl Conditions {
     pub(super) fn uses(&self, text: &str) -> Result<Rc<Uses>, SyntaxError> {
-        let analyze = || Condition::parse(text).map(|condition| Rc::new(Uses::of(&condition)));
+        let analyze = || Condition::parse_with_review(text).map(|(parsed, review)| Rc::new(Uses::of(&parsed, review)));
         self.0.borrow_mut().entry(text.to_owned()).or_insert_with(analyze).clone()
     }
 }
 
 impl Uses {
-    fn of(condition: &Condition) -> Self {
+    fn of(condition: &Condition, review: Review) -> Self {
         let locate = |variable, names: &[String]| {
             names.iter().map(|name| (name.clone(), condition.position_of(variable, name))).collect()
         };
@@ -36,7 +36,7 @@ impl Uses {
             results: locate("results", condition.results()),
             params: locate("params", condition.params()),
             item: condition.uses_item(),
-            review: condition.review().clone(),
+            review,
         }
     }
 }

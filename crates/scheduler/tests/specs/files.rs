@@ -8,6 +8,7 @@ mod inputs;
 mod outputs;
 mod placement;
 mod restores;
+mod revisions;
 mod uploads;
 
 use std::sync::Arc;

@@ -9,6 +9,7 @@ mod optional;
 mod retries;
 mod retry_guards;
 mod retry_model;
+mod revisions;
 mod sub_graphs;
 
 use antfarm_model::{FeatureLevel, Span};

@@ -2,8 +2,13 @@
 
 use std::fmt::Write as _;
 
-use antfarm_model::{CostClass, EffectClass, FeatureLevel, ForagerNo, GraphNo};
-use antfarm_scheduler::{AttemptId, Command, GraphRecord, InFlight, LoadError, Refusal, Reply, Retry, State};
+use antfarm_model::{
+    ContentDigest, CostClass, EffectClass, FeatureLevel, ForagerNo, GraphDefinition, GraphNo, Limits, document,
+};
+use antfarm_scheduler::{
+    AttemptId, Command, GraphRecord, GraphSource, InFlight, LoadError, NewRevision, Refusal, Reply, Retry,
+    RetryCommand, RetryPreview, State,
+};
 
 use crate::cluster::{Cluster, cancelled};
 
@@ -68,7 +73,7 @@ impl Pipeline {
     }
 
     pub(crate) fn evaluations(&self) -> Vec<Command> {
-        let done = self.cluster.state.evaluations(GraphNo(0), |_, _| false).run(&antfarm_model::Limits::default());
+        let done = self.cluster.state.evaluations(GraphNo(0), |_, _| false).run(&Limits::default());
         done.into_iter().map(|one| Command::Flow(Box::new(one.command))).collect()
     }
 
@@ -129,6 +134,34 @@ impl Pipeline {
 
     pub(crate) fn retry(&mut self, from: Option<&str>) -> &mut Self {
         assert_eq!(self.send(self.request(from)), Ok(Reply::Retried { new: true }));
+        self
+    }
+
+    /// Plans a revision with these fields, as a leader does.
+    pub(crate) fn revision(&self, fields: &str, bypass_approvals: bool) -> (RetryPreview, RetryCommand) {
+        self.revision_with(fields, bypass_approvals, None)
+    }
+
+    pub(crate) fn revision_with(
+        &self,
+        fields: &str,
+        bypass_approvals: bool,
+        bundle: Option<ContentDigest>,
+    ) -> (RetryPreview, RetryCommand) {
+        let (text, limits) = (format!("{{id: g, defaults: {{retries: 0}}, {fields}}}"), Limits::default());
+        let graph = document::read_graph(text.as_bytes(), &limits, &document::ReadOptions::default());
+        let graph = GraphDefinition { bundle, ..graph.expect("it is valid") };
+        let basis = self.cluster.state.retry_basis(GRAPH).expect("it was submitted");
+        let (preview, bytes) = basis.preview_revision(&graph, &[], bypass_approvals, &limits).expect("it is valid");
+        let revision = NewRevision { source: GraphSource::Inline(bytes.into()), bypass_approvals, by: "ops".into() };
+        let (run, revision) = (self.graph().run(), Some(revision));
+        (preview, RetryCommand { graph: GRAPH, run, from: Vec::new(), repeat_irrevocable: false, revision })
+    }
+
+    pub(crate) fn revise(&mut self, fields: &str) -> &mut Self {
+        let command = Command::Retry(Box::new(self.revision(fields, false).1));
+        assert_eq!(self.cluster.apply_one(command), Ok(Reply::Retried { new: true }));
+        self.settle();
         self
     }
 

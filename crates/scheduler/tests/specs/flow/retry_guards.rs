@@ -22,12 +22,12 @@ fn planned(nodes: &str, units: u32, level: FeatureLevel) -> Pipeline {
 }
 
 impl Pipeline {
-    fn approve(&mut self, node: &str) -> &mut Self {
+    pub(crate) fn approve(&mut self, node: &str) -> &mut Self {
         self.answer(node, Some("true")).expect("it is open");
         self
     }
 
-    fn asks(&self, node: &str) -> bool {
+    pub(crate) fn asks(&self, node: &str) -> bool {
         self.cluster.instance(self.cluster.id("g", node)).stage() == Stage::Asking
     }
 

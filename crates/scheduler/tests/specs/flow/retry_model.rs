@@ -1,4 +1,4 @@
-//! Compares retries with a reference model of the rules in `docs/graphs.md`, which shares no code with the scheduler.
+//! Compares retries and revisions with a reference model of the rules in `docs/retries.md`, which shares no code with the scheduler.
 
 use std::collections::BTreeSet;
 
@@ -43,6 +43,8 @@ struct Node {
     fails_in: Vec<u32>,
     /// Whether the program or approval is inside a sub-graph.
     is_nested: bool,
+    /// An argument that a revision changes.
+    version: u32,
 }
 
 /// A result is the number of the run that computed it, so results change between runs and a repeat shows.
@@ -55,7 +57,7 @@ enum End {
 
 impl Node {
     fn new(kind: Kind, edges: Vec<Edge>, fails_in: &[u32]) -> Self {
-        Self { kind, edges, fails_in: fails_in.to_vec(), is_nested: false }
+        Self { kind, edges, fails_in: fails_in.to_vec(), is_nested: false, version: 0 }
     }
 
     fn dependencies(&self) -> impl Iterator<Item = usize> {
@@ -96,7 +98,8 @@ impl Node {
         if self.is_nested {
             action = format!("graph: {{result: {{$ref: it}}, nodes: {{it: {{{action}, args: {{$param: uses}}}}}}}}");
         }
-        format!("n{at}: {{{guard}after: {after:?}, args: {{uses: [{}]}}, {action}}}", uses.join(", "))
+        let (version, uses) = (self.version, uses.join(", "));
+        format!("n{at}: {{{guard}after: {after:?}, args: {{uses: [{version}, {uses}]}}, {action}}}")
     }
 }
 
@@ -105,11 +108,11 @@ fn ancestors(graph: &[Node], at: usize) -> BTreeSet<usize> {
 }
 
 /// The model of the plan: which nodes lose their result.
-fn discarded(graph: &[Node], before: &[End], from: Option<usize>) -> Vec<bool> {
+fn discarded(graph: &[Node], before: &[End], from: &[usize]) -> Vec<bool> {
     let mut discarded = Vec::<bool>::new();
     for (at, node) in graph.iter().enumerate() {
         let earlier = ancestors(graph, at);
-        let is_requested = from.is_some_and(|from| from == at || earlier.contains(&from));
+        let is_requested = from.iter().any(|from| *from == at || earlier.contains(from));
         let follows_rerun = earlier.iter().any(|of| before[*of] == End::Failed);
         let follows_alert = earlier.iter().any(|of| graph[*of].kind == Kind::Failure);
         discarded.push(
@@ -123,7 +126,7 @@ fn discarded(graph: &[Node], before: &[End], from: Option<usize>) -> Vec<bool> {
 }
 
 /// The model of a run. A node *passes* if it has a result and everything that guards it holds in this run.
-fn expected(graph: &[Node], run: u32, before: &[End], from: Option<usize>) -> Vec<End> {
+fn expected(graph: &[Node], run: u32, before: &[End], from: &[usize]) -> Vec<End> {
     let (mut ends, mut passes) = (Vec::<End>::new(), Vec::<bool>::new());
     for ((at, node), is_discarded) in graph.iter().enumerate().zip(discarded(graph, before, from)) {
         let follows_failure = ancestors(graph, at).iter().any(|of| ends[*of] == End::Failed);
@@ -180,20 +183,68 @@ fn actual(graph: &[Node], p: &mut Pipeline, step: fn(&mut Pipeline) -> bool) -> 
     (0..graph.len()).map(end).collect()
 }
 
+/// The graph's fields, with the first `rotation` nodes written last.
+fn document(graph: &[Node], rotation: usize) -> String {
+    let mut nodes: Vec<_> = graph.iter().enumerate().map(|(at, node)| node.text(at)).collect();
+    nodes.rotate_left(rotation % graph.len());
+    format!("on_failure: continue, nodes: {{{}}}", nodes.join(", "))
+}
+
+/// A revision: how many of the drawn nodes it has, which of them it changes, and the rotation of its document.
+type Edit = (usize, Vec<usize>, usize);
+
+/// Revises the graph once for each of `edits`. With answers kept, every run must follow the model, in which a changed
+/// node is like `--from` unless it was skipped. Otherwise no changed node may run under an earlier answer.
+fn compare_revisions(all: &[Node], edits: &[Edit], keeps_answers: bool, budget: u32) {
+    let mut all = all.to_vec();
+    let p = &mut Pipeline::at_level(&document(&all, 0), budget, FeatureLevel::V4);
+    let mut ends = actual(&all, p, Pipeline::step);
+    for (version, (len, changed, rotation)) in (1..).zip(edits) {
+        changed.iter().for_each(|at| all[*at].version = version);
+        let graph = &all[..*len];
+        let differs = |at: &usize| ends.get(*at).is_none_or(|end| changed.contains(at) && *end != End::Skipped);
+        let from: Vec<usize> = (0..*len).filter(differs).collect();
+        let fields = format!("max_parallel: {}, {}", 100 + version, document(graph, *rotation));
+        let (preview, command) = p.revision(&fields, keeps_answers);
+        let keeps_answers = keeps_answers || !preview.approvals.is_empty();
+        let command = if keeps_answers { p.revision(&fields, true).1 } else { command };
+        assert_eq!(p.cluster.apply_one(Command::Retry(Box::new(command))), Ok(Reply::Retried { new: true }));
+        ends.resize(*len, End::Skipped);
+        let run = p.graph().run();
+        let wanted = expected(graph, run, &ends, &from);
+        ends = actual(graph, p, Pipeline::step);
+        if keeps_answers {
+            assert_eq!(ends, wanted, "run {run} of {graph:?}");
+            continue;
+        }
+        let has_run = |at: &&usize| ends.get(**at) == Some(&End::Succeeded(run)) && graph[**at].kind != Kind::Approval;
+        for at in changed.iter().chain(&from).filter(has_run) {
+            let is_stale = |of: &usize| {
+                graph[*of].kind == Kind::Approval && matches!(ends[*of], End::Succeeded(answered) if answered < run)
+            };
+            assert_eq!(guards(graph, *at).into_iter().find(is_stale), None, "n{at} in run {run} of {graph:?}");
+        }
+    }
+}
+
+/// The nodes that must pass before this one starts.
+fn guards(graph: &[Node], at: usize) -> BTreeSet<usize> {
+    let dependencies = graph[at].dependencies().filter(|_| !graph[at].has_when());
+    dependencies.flat_map(|of| guards(graph, of).into_iter().chain([of])).collect()
+}
+
 /// Runs the graph, retries it once for each of `retries`, and compares every run with the model.
 fn compare(graph: &[Node], retries: &[Option<usize>], budget: u32, step: fn(&mut Pipeline) -> bool) {
-    let nodes: Vec<_> = graph.iter().enumerate().map(|(at, node)| node.text(at)).collect();
-    let text = format!("on_failure: continue, nodes: {{{}}}", nodes.join(", "));
-    let p = &mut Pipeline::at_level(&text, budget, FeatureLevel::V4);
+    let p = &mut Pipeline::at_level(&document(graph, 0), budget, FeatureLevel::V4);
     let mut ends = actual(graph, p, step);
-    assert_eq!(ends, expected(graph, 1, &vec![End::Skipped; graph.len()], None), "run 1 of {graph:?}");
+    assert_eq!(ends, expected(graph, 1, &vec![End::Skipped; graph.len()], &[]), "run 1 of {graph:?}");
     for from in retries {
         if from.is_none() && p.graph().state() == GraphState::Succeeded {
             continue;
         }
         let request = p.request(from.map(|at| format!("n{at}")).as_deref());
         assert_eq!(p.cluster.apply_one(Command::from(request)), Ok(Reply::Retried { new: true }));
-        let wanted = expected(graph, p.graph().run(), &ends, *from);
+        let wanted = expected(graph, p.graph().run(), &ends, from.as_slice());
         ends = actual(graph, p, step);
         assert_eq!(ends, wanted, "run {} from {from:?} of {graph:?}", p.graph().run());
     }
@@ -247,7 +298,7 @@ fn random_graphs() -> impl Strategy<Value = Vec<Node>> {
     vec(node, 4..=14).prop_map(|drawn| {
         let node = |(at, (kind, wanted, fails_in, is_nested)): (usize, (_, Vec<(usize, Edge)>, _, _))| {
             let edge = |of| wanted.iter().find(|(distance, _)| of + distance == at).map_or(Edge::None, |it| it.1);
-            let node = Node { kind, edges: (0..at).map(edge).collect(), fails_in, is_nested };
+            let node = Node { kind, edges: (0..at).map(edge).collect(), fails_in, is_nested, version: 0 };
             if node.is_valid() { node } else { Node { kind: Kind::Work, ..node } }
         };
         drawn.into_iter().enumerate().map(node).collect()
@@ -265,5 +316,18 @@ proptest! {
     ) {
         let retries: Vec<_> = retries.iter().map(|from| from.map(|from| from.index(graph.len()))).collect();
         compare(&graph, &retries, budget, Pipeline::step);
+    }
+
+    #[test]
+    fn random_graphs_follow_the_model_through_revisions_and_snapshots(
+        graph in random_graphs(),
+        edits in vec((0..3_usize, vec(any::<Index>(), 0..3), 0..14_usize), 4),
+        keeps_answers: bool,
+        budget in select(&[40, 100_000]),
+    ) {
+        let edit = |(removed, changed, rotation): (usize, Vec<Index>, usize)| {
+            (graph.len() - removed, changed.iter().map(|at| at.index(graph.len())).collect(), rotation)
+        };
+        compare_revisions(&graph, &edits.into_iter().map(edit).collect::<Vec<Edit>>(), keeps_answers, budget);
     }
 }

@@ -1,0 +1,117 @@
+//! A revision neither removes an approval nor uses its answer for other work without notice.
+
+use antfarm_scheduler::{Refusal, Reply};
+
+use super::{STARTED, specify};
+use crate::cluster::name;
+use crate::pipeline::Pipeline;
+
+const GO: &str = "go: {approval: {prompt: x}}";
+
+fn graph(go: &str, send: &str) -> String {
+    format!("nodes: {{{go}, login: {{tool: work, after: go}}, send: {{tool: work, {send}}}}}")
+}
+
+fn after_a_failed_step(check: impl Fn(&mut Pipeline)) {
+    specify(&graph(GO, "after: login"), |p| check(p.approve("go").succeed("login", "0").fail("send")));
+}
+
+fn bypasses(node: &str) -> Result<Reply, Refusal> {
+    Err(Refusal::BypassesApprovals { first: vec![name(node)], count: 1 })
+}
+
+#[test]
+fn an_approval_asks_again_for_changed_work_at_any_distance() {
+    after_a_failed_step(|p| {
+        let revised = graph(GO, "after: login, args: 9000");
+        assert_eq!(p.plan(&revised), "go: run 1, AsksAgain\nlogin: keep 1\nsend: run 1, Changed\n");
+        assert!(p.revise(&revised).asks("go") && p.running().is_empty());
+        assert_eq!(p.approve("go").running(), ["send 9000"]);
+    });
+}
+
+#[test]
+fn an_approval_asks_again_for_a_new_prompt_or_a_step_before_the_guarded_one() {
+    for (go, send) in [
+        ("go: {approval: {prompt: y}}", "after: login"),
+        ("go: {approval: {prompt: x}}, check: {tool: work, after: login}", "after: check"),
+    ] {
+        after_a_failed_step(|p| assert!(p.revise(&graph(go, send)).asks("go") && p.running().is_empty()));
+    }
+}
+
+#[test]
+fn an_answer_stays_for_the_same_work() {
+    after_a_failed_step(|p| assert_eq!(p.revise(&graph(GO, "after: login, timeout: 1h")).running(), ["send"]));
+}
+
+#[test]
+fn an_answer_stays_for_changed_work_only_on_request() {
+    after_a_failed_step(|p| {
+        let (preview, command) = p.revision(&graph(GO, "after: login, args: 9000"), true);
+        assert_eq!((preview.approvals, p.commit(command)), (vec!["go".into()], STARTED));
+        assert_eq!(p.running(), ["send 9000"]);
+    });
+}
+
+#[test]
+fn removing_or_weakening_an_approval_needs_confirmation() {
+    let revisions = [
+        "nodes: {login: {tool: work}, send: {tool: work, after: login}}".to_owned(),
+        graph("go: {tool: work}", "after: login"),
+        graph("go: {approval: {prompt: x}, optional: true}", "after: login"),
+        graph(GO, "timeout: 1h"),
+        graph(GO, "after: login, when: always"),
+        format!("nodes: {{{GO}, login: {{tool: work, after: go}}, renamed: {{tool: work}}}}"),
+    ];
+    for fields in revisions {
+        after_a_failed_step(|p| {
+            assert_eq!(p.try_revise(&fields), bypasses("go"), "{fields}");
+            assert_eq!(p.commit(p.revision(&fields, true).1), STARTED);
+        });
+    }
+}
+
+#[test]
+fn letting_more_tokens_answer_needs_confirmation() {
+    let limited =
+        |tokens: &str| graph(&format!("go: {{approval: {{prompt: x{tokens}}}, deadline: 1s}}"), "after: login");
+    specify(&limited(", tokens: [a, b]"), |p| {
+        assert_eq!(p.wait(2).try_revise(&limited(", tokens: [a, c]")), bypasses("go"));
+        assert_eq!(p.try_revise(&limited("")), bypasses("go"));
+        assert_eq!(p.try_revise(&limited(", tokens: [a]")), STARTED);
+    });
+}
+
+fn nested(inner: &str, last: &str) -> String {
+    format!(
+        "nodes: {{first: {{tool: work}}, s: {{after: first, graph: {{nodes: {{{inner}}}}}}}, last: {{tool: work, after: s, args: {last}}}}}"
+    )
+}
+
+const INNER: &str = "go: {approval: {prompt: x}}, send: {tool: work, after: go}";
+
+#[test]
+fn an_approval_in_a_child_asks_again_for_changed_work_there() {
+    specify(&nested(INNER, "1"), |p| {
+        p.succeed("first", "0").approve("s.go").fail("s.send");
+        assert_eq!(p.revision(&nested("send: {tool: work}", "1"), false).0.approvals, ["s", "s.go"]);
+        assert!(p.revise(&nested(&INNER.replace("after", "args: 2, after"), "1")).asks("s.go"));
+        assert_eq!(p.approve("s.go").running(), ["s.send 2"]);
+    });
+}
+
+#[test]
+fn changed_work_after_a_child_with_an_answer_needs_confirmation() {
+    specify(&nested(INNER, "1"), |p| {
+        p.succeed("first", "0").approve("s.go").succeed("s.send", "0").fail("last");
+        assert_eq!(p.try_revise(&nested(INNER, "2")), bypasses("s"));
+    });
+}
+
+#[test]
+fn an_approval_cannot_vanish_from_a_sub_graph_that_never_started() {
+    specify(&nested(INNER, "1"), |p| {
+        assert_eq!(p.fail("first").try_revise(&nested("send: {tool: work}", "1")), bypasses("s"));
+    });
+}

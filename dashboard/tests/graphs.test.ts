@@ -36,6 +36,17 @@ test("a failure leads to its log, and a retry is marked on the timeline", async 
   await expectAccessible(page);
 });
 
+test("a revision replaces the picture, and its attempts say who made it", async ({ page, cluster }) => {
+  await cluster.submit("etl", { load: { run: "exit 3" } });
+  await page.goto("#/graphs/etl?node=load");
+  await expect(page.getByRole("heading", { level: 1 })).toHaveText("etl failed");
+  const data = { nodes: { check: { tool: "noop" }, load: { run: "true" } } };
+  await expect(await page.request.post("v1/graphs/etl/runs?run=1&by=ada", { data })).toBeOK();
+  await expect(page.getByLabel("Summary")).toContainText("revision 2 by ada");
+  await expect(page.getByRole("region", { name: "Graph" }).getByRole("link", { name: /check/ })).toBeVisible();
+  await expect(page.getByLabel("Attempts")).toContainText("revision 2 by ada");
+});
+
 test("a node with an unknown outcome is decided", async ({ page, cluster }) => {
   await cluster.submit("mail", {
     send: { tool: "send", timeout: "500ms" },

@@ -13,6 +13,7 @@ mod lost_forager;
 mod machine;
 mod map_reduce;
 mod restore;
+mod revisions;
 mod s3_server;
 mod site;
 mod small_disks;

@@ -109,7 +109,7 @@ operations! {
     ShowLog: GET "/v1/graphs/{id}/nodes/{node}/attempts/{fence}/log",
     /// Returns up to 64 KiB of an attempt's log from an offset, so that a client can follow the log.
     ReadLog: GET "/v1/graphs/{id}/nodes/{node}/attempts/{fence}/log/chunk",
-    /// Resolves an instance in `needs_decision`.
+    /// Resolves an instance in `needs_decision`, or lets a failed one succeed.
     DecideNode: POST "/v1/graphs/{id}/nodes/{node}/decide",
     /// Lists schedules by id.
     ListSchedules: GET "/v1/schedules",

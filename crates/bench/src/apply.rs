@@ -25,7 +25,7 @@ pub(super) struct Apply {
     #[arg(value_parser = clap::value_parser!(u32).range(100..=1_000_000))]
     nodes: Vec<u32>,
     /// The feature level; level 1 has no work budget
-    #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u16).range(1..=3))]
+    #[arg(long, default_value_t = 4, value_parser = clap::value_parser!(u16).range(1..=4))]
     level: u16,
 }
 
@@ -34,8 +34,10 @@ impl Apply {
         let budget = (self.level > 1).then_some(State::DEFAULT_WORK_BUDGET);
         let mut report: BTreeMap<&str, BTreeMap<u32, Measured>> = BTreeMap::new();
         let mut table = Table::new(&["shape", "nodes", "longest, ms", "total, ms", "entries"]);
-        for (name, shape) in
-            [shapes::ALL, shapes::LEVEL_2, shapes::LEVEL_3].into_iter().take(self.level.into()).flatten()
+        for (name, shape) in [shapes::ALL, shapes::LEVEL_2, shapes::LEVEL_3, shapes::LEVEL_4]
+            .into_iter()
+            .take(self.level.into())
+            .flatten()
         {
             for &nodes in &self.nodes {
                 console.progress(&format!("{name}: {nodes}"));
@@ -71,7 +73,7 @@ mod tests {
 
     #[test]
     fn the_leaders_rounds_stay_within_the_default_work_budget() {
-        for (name, shape) in shapes::LEVEL_3 {
+        for (name, shape) in shapes::LEVEL_3.iter().chain(shapes::LEVEL_4) {
             let measured = Trial::run(*shape, 4 * NODES, Some(State::DEFAULT_WORK_BUDGET));
             assert!(measured.most_work <= u64::from(State::DEFAULT_WORK_BUDGET), "{name}: {measured:?}");
         }

@@ -20,6 +20,7 @@
 //!          │   └── store_upkeep   a task that writes the store's marker and heartbeat, and runs the `sweeper`
 //!          ├── outages        recognizes attempts that an outage interrupted
 //!          ├── results        reported starts and results that are not committed yet
+//!          ├── identity       finds out which node a success from before a restore belongs to
 //!          ├── dispatch       tracks each forager's attempts; sends assignments and cancellations
 //!          │   └── renderer   renders large arguments on a blocking thread
 //!          └── outbox         messages that wait for the next dispatch
@@ -42,6 +43,7 @@ mod dispatch;
 mod evaluator;
 mod files;
 mod foragers;
+pub(crate) mod identity;
 mod large_arguments;
 mod leadership;
 mod lease;

@@ -17,7 +17,7 @@ use std::time::Duration;
 
 use antfarm_model::{ForagerNo, ProtocolLevel};
 use antfarm_planted::{Bug, planted};
-use antfarm_protocol::session::{ToForager, ToQueen};
+use antfarm_protocol::session::{AttemptEnd, ToForager, ToQueen};
 use antfarm_protocol::{HistoryChunk, HistoryRead, LogBytes};
 use antfarm_replication::QueueLength;
 use antfarm_scheduler::AttemptId;
@@ -59,6 +59,8 @@ pub(crate) enum SessionEvent {
     LogRequested(ForagerNo, AttemptId, u64, oneshot::Sender<ForagerLog>),
     /// A client requested a part of a forager's history. The leader task sets the request's number.
     HistoryRequested(ForagerNo, HistoryRead, oneshot::Sender<ForagerHistory>),
+    /// A success from before a restore was checked. The flag says whether it belongs to the instance that it names.
+    Identified(SessionId, Box<AttemptEnd>, bool),
 }
 
 /// The reply to a history request.
@@ -152,6 +154,11 @@ impl Sessions {
         let (reply_to, history) = oneshot::channel();
         self.events.send(SessionEvent::HistoryRequested(forager, read, reply_to)).await.ok()?;
         tokio::time::timeout(HISTORY_TIMEOUT, history).await.ok()?.ok()
+    }
+
+    /// Hands a report back to the leader task, with the outcome of its check.
+    pub(crate) async fn identified(&self, id: SessionId, end: AttemptEnd, is_same: bool) {
+        let _ = self.events.send(SessionEvent::Identified(id, Box::new(end), is_same)).await; // the task may have ended
     }
 
     /// Queues the messages from a frame of size `bytes`, waiting for room. Returns false if the leader task has ended.

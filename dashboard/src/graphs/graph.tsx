@@ -47,7 +47,7 @@ export function Graph({ id }: { id: string }): JSX.Element {
         {(graph) => (
           <>
             <Summary graph={graph} />
-            <Views key={graph.number} graph={graph} />
+            <Views key={[graph.number, graph.revisions?.length].join()} graph={graph} />
           </>
         )}
       </Loaded>
@@ -65,7 +65,7 @@ function Views({ graph }: { graph: Schemas["Graph"] }): JSX.Element {
     revision: [graph.run, graph.state].join(),
   };
   const params = { path: { id }, query: { parent } };
-  // A retry can replace a sub-graph, but never the submitted nodes.
+  // A retry can replace a sub-graph. Only a revision replaces the other nodes, and it mounts this component anew.
   const level = parent ? [id, parent, graph.run].join() : id;
   const structure = usePoll(level, () => call(api.GET("/v1/graphs/{id}/structure", { params })), Infinity);
   const needsProgress = view === "picture" || selected !== undefined;

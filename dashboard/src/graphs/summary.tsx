@@ -12,6 +12,7 @@ import { Trouble } from "./trouble";
 export function Summary({ graph }: { graph: Schemas["Graph"] }): JSX.Element {
   const { nodes, troubles = [], run = 1, submitted_by, max_parallel, masked_results } = graph;
   const { children, tolerated = 0, tolerated_failures = [], approvals = 0, pending_approvals = [] } = graph.flow ?? {};
+  const revision = graph.revisions?.at(-1);
   return (
     <section class="card" aria-label="Summary">
       <ProgressBar counts={refine(nodes, { tolerated: toleratesAll(graph), approvals })} />
@@ -33,6 +34,7 @@ export function Summary({ graph }: { graph: Schemas["Graph"] }): JSX.Element {
           Submitted {time(graph.submitted_at)}
           {submitted_by && ` by ${submitted_by}`} · <Elapsed graph={graph} />
           {run > 1 && ` · run ${run}`}
+          {revision && ` · revision ${revision.number} by ${revision.by}`}
           {children != null && ` · ${plural(children, "sub-graph")}`}
           {max_parallel != null && ` · at most ${count(max_parallel)} in parallel`}
           {graph.bundle && (

@@ -169,6 +169,7 @@ function Instance({ graph, node, everyMs }: { graph: Graph; node: Node; everyMs:
                     {time(attempt.assigned_at)}
                     {attempt.closed_at &&
                       `, ${duration(Date.parse(attempt.closed_at) - Date.parse(attempt.assigned_at))}`}
+                    {attempt.revision && `, revision ${attempt.revision.number} by ${attempt.revision.by}`}
                   </small>
                   <AttemptUsage of={node.resources?.attempts?.find(({ fence }) => fence === attempt.fence)} />
                 </td>

@@ -4,7 +4,7 @@ use std::iter::once;
 
 use antfarm_model::OnFailure::{self, Continue, FailGraph};
 use antfarm_model::{Args, Dependency, GraphNo, Node, NodeNo, Reference, Span, WallTime};
-use antfarm_scheduler::InstanceState::{Cancelled, Expired, Failed, Ready, Skipped};
+use antfarm_scheduler::InstanceState::{Cancelled, Expired, Failed, Ready, Skipped, Succeeded};
 use antfarm_scheduler::{AttemptOutcome, Command, FailureKind, InstanceId, Retry};
 
 use super::trial::{Shape, Trial};
@@ -38,6 +38,9 @@ pub(super) const LEVEL_2: &[(&str, Shape)] =
 
 /// Shapes that need feature level 3. The size of the leader's rounds bounds their entries, besides the work budget.
 pub(super) const LEVEL_3: &[(&str, Shape)] = &[("sub-graphs", sub_graphs), ("item conditions", item_conditions)];
+
+/// Shapes that need feature level 4.
+pub(super) const LEVEL_4: &[(&str, Shape)] = &[("revision", revision)];
 
 /// The number of items in the 60 KB list that the source node of a fan-out returns.
 const ITEMS: u32 = 20_000;
@@ -185,6 +188,20 @@ fn graph_retry(trial: &mut Trial, n: u32) {
     failure(trial, Continue, 1, n, |at| after(at, at - 1));
     trial.apply(vec![Command::from(Retry { graph: GRAPH, run: 1, from: None, repeat_irrevocable: false })]);
     trial.expect(Ready, 1);
+}
+
+/// Half of the nodes have succeeded. The revision moves all nodes, and changes the one that the others wait for.
+fn revision(trial: &mut Trial, n: u32) {
+    let nodes = (2..n)
+        .map(|at| format!("n{at}: {{tool: noop, optional: true{}}}", if at < n / 2 { "" } else { ", after: n0" }));
+    let nodes = nodes.collect::<Vec<_>>().join(", ");
+    let graph = |first: &str| format!("{{id: g, nodes: {{{first}, {nodes}}}}}");
+    trial.submit_text(&graph("n0: {tool: noop, retries: 0}, n1: {tool: noop}"));
+    trial.end((1..n / 2).map(|at| id(at, 0)), |_| list(1, 1));
+    trial.end([id(0, 0)], failed);
+    trial.revise_text(&graph("new: {tool: noop}, n1: {tool: noop}, n0: {tool: noop, args: fixed}"));
+    trial.expect(Ready, 2);
+    trial.expect(Succeeded, n / 2 - 1);
 }
 
 fn node(at: u32) -> Node {

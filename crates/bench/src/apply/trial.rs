@@ -6,8 +6,8 @@ use std::time::Duration;
 use antfarm_model::document::{self, ReadOptions};
 use antfarm_model::{FeatureLevel, ForagerNo, Graph, GraphNo, Limits, LogIndex, Node, OnDeadline, OnFailure, Span};
 use antfarm_scheduler::{
-    AttemptId, AttemptOutcome, Command, Draft, Drafts, Entry, GraphSource, InstanceId, InstanceState, Instances, Now,
-    Position, State,
+    AttemptId, AttemptOutcome, Command, Draft, Drafts, Entry, GraphSource, InstanceId, InstanceState, Instances,
+    NewRevision, Now, Position, RetryCommand, State,
 };
 use rustix::time::{ClockId, clock_gettime};
 use serde::Serialize;
@@ -77,9 +77,14 @@ impl Trial {
     }
 
     pub(super) fn submit_text(&mut self, text: &str) {
-        let limits = Limits { graph_bytes: u64::MAX, nodes: u32::MAX, ..Limits::default() };
-        let graph = document::read_graph(text.as_bytes(), &limits, &ReadOptions::default()).expect("it is valid");
-        self.apply(vec![Command::Submit(GraphSource::Inline(GraphSource::encode_graph(&graph).into()))]);
+        self.apply(vec![Command::Submit(source_of(text))]);
+    }
+
+    /// Revises the first graph after its first run. The document has no sub-graphs.
+    pub(super) fn revise_text(&mut self, text: &str) {
+        let revision = Some(NewRevision { source: source_of(text), bypass_approvals: false, by: "bench".into() });
+        let retry = RetryCommand { graph: GraphNo(1), run: 1, from: Vec::new(), repeat_irrevocable: false, revision };
+        self.apply(vec![Command::Retry(Box::new(retry))]);
     }
 
     /// Assigns and ends the instances `ids`, with as many per log entry as fit.
@@ -145,6 +150,11 @@ impl Trial {
             if let Command::Submit(GraphSource::Inline(bytes)) = command {
                 drafts.add(Draft::read(vec![Arc::clone(bytes)]));
             }
+            if let Some((retry, GraphSource::Inline(bytes))) = command.revision()
+                && let Some(basis) = self.state.retry_basis(retry.graph)
+            {
+                drafts.add_revision(basis, retry, Draft::read(vec![Arc::clone(bytes)]));
+            }
         }
         let position = Position { index: self.next_index(), term: 1 };
         let entry = Entry { epoch: self.state.epoch(1), wall: self.now.wall, elapsed: self.now.elapsed, commands };
@@ -165,6 +175,12 @@ impl Trial {
     fn next_index(&self) -> LogIndex {
         LogIndex(self.state.applied().index.0 + 1)
     }
+}
+
+fn source_of(text: &str) -> GraphSource {
+    let limits = Limits { graph_bytes: u64::MAX, nodes: u32::MAX, ..Limits::default() };
+    let graph = document::read_graph(text.as_bytes(), &limits, &ReadOptions::default()).expect("it is valid");
+    GraphSource::Inline(GraphSource::encode_graph(&graph).into())
 }
 
 fn thread_time() -> Duration {

@@ -10,17 +10,23 @@ pub const GIVEN_PARAMS_KEY: &str = "x-antfarm-params";
 pub(super) fn of(tree: &Tree<'_>, options: &ReadOptions) -> GivenParams {
     let reported = entries(tree, GIVEN_PARAMS_KEY).map(|(key, value)| (key, value.as_str().map(str::to_owned)));
     let declared = entries(tree, "params").map(|(key, _)| (key, options.params.get(&*key.text).cloned()));
-    reported.chain(declared).map(|(key, value)| (key.text.to_string(), value)).collect()
+    let mut params = GivenParams::new();
+    for (key, value) in declared.chain(reported) {
+        let known = params.entry(key.text.to_string()).or_default();
+        *known = known.take().or(value);
+    }
+    params
 }
 
-/// Adds those of the `earlier` values to `options` that the document declares and `options` lacks. Reading an invalid
+/// Adds those of the `earlier` values to `options` that the document declares and that are not given. Reading an invalid
 /// document reports its errors later.
 pub fn keep_params(bytes: &[u8], limits: &Limits, earlier: &GivenParams, options: &mut ReadOptions) {
     if earlier.values().all(Option::is_none) {
         return;
     }
     let Ok(read::Parsed { tree, .. }) = read::read(bytes, limits, options.format) else { return };
-    for (key, _) in entries(&tree, "params") {
+    let given = of(&tree, options);
+    for (key, _) in entries(&tree, "params").filter(|(key, _)| given[&*key.text].is_none()) {
         if let Some(Some(value)) = earlier.get(&*key.text) {
             options.params.entry(key.text.to_string()).or_insert_with(|| value.clone());
         }

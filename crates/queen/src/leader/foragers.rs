@@ -28,7 +28,7 @@ use super::proposals::{Item, Origin, Proposals};
 use super::registration::{Admission, Registrations, admit};
 use super::results::{self, Confirm, Report, ResultTracker};
 use super::sessions::{ActiveSessions, Session};
-use super::{convert, task_files, welcome};
+use super::{convert, identity, task_files, welcome};
 use crate::sessions::SessionId;
 
 /// The leader's in-memory state about its foragers, which is not replicated.
@@ -296,7 +296,18 @@ impl Foragers {
                     self.results.record_start(&self.context.clock, forager, attempt);
                 }
             }
-            Report::Ended(end) => self.on_end(session, end, proposals),
+            Report::Ended(end)
+                if matches!(end.ending, Ending::Succeeded { .. })
+                    && self.context.read(|state| identity::is_in_doubt(state, &convert::attempt_id(end.attempt))) =>
+            {
+                identity::check(&self.context, session, end);
+            }
+            Report::Ended(end) | Report::Identified { end, is_same: true } => self.on_end(session, end, proposals),
+            // The instance stays undecided, and the review shows the attempt under its own name.
+            Report::Identified { end, is_same: false } => {
+                self.dispatcher.ended(forager, convert::attempt_id(end.attempt));
+                self.confirm(id, &[end.attempt]);
+            }
         }
     }
 

@@ -26,6 +26,11 @@ const START_DELAY: Duration = Duration::from_millis(2);
 pub(super) enum Report {
     Started(Vec<AttemptRef>),
     Ended(AttemptEnd),
+    /// An end that has been through [`identity::check`](super::identity::check).
+    Identified {
+        end: AttemptEnd,
+        is_same: bool,
+    },
 }
 
 impl Report {
@@ -33,7 +38,7 @@ impl Report {
     pub(super) fn type_name(&self) -> &'static str {
         match self {
             Self::Started(_) => "task.accept",
-            Self::Ended(end) => end.ending.type_name(),
+            Self::Ended(end) | Self::Identified { end, .. } => end.ending.type_name(),
         }
     }
 }

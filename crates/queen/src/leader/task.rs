@@ -328,6 +328,7 @@ impl Task {
                     connection.request_log(convert::attempt_ref(attempt), offset, reply_to);
                 }
             }
+            SessionEvent::Identified(id, end, is_same) => self.on_report(id, Report::Identified { end: *end, is_same }),
             SessionEvent::HistoryRequested(forager, read, reply_to) => self.request_history(forager, read, reply_to),
         }
     }

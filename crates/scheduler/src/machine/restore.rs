@@ -57,7 +57,9 @@ impl State {
         // The previous cluster may have given the number of a child's node to another one.
         let is_known =
             graph.shape.node(node).is_some() && (graph.shape.owner(node).is_none() || graph.had_same_item(attempt));
-        is_known.then(|| graph.shape.is_irrevocable(node))
+        // A revision after the backup may have given any number to an irrevocable node.
+        let may_be_revised = self.follows(Rule::Revisions) && !graph.has_record_of(attempt);
+        is_known.then(|| graph.shape.is_irrevocable(node)).filter(|is_irrevocable| *is_irrevocable || !may_be_revised)
     }
 
     /// Whether a late result of a closed attempt would be accepted, because the instance still needs a decision about

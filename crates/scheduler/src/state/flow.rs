@@ -1,5 +1,6 @@
 //! The state that conditions, sub-graphs, approvals and clean-up add to a graph.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use antfarm_model::{Dependency, Name, NodeNo, OnDeadline, WallTime};
@@ -113,11 +114,13 @@ impl GraphRecord {
         self.answers.get(&(node, index)).map(Arc::as_ref)
     }
 
-    /// Whether the node is an approval with an answer, or has one in its children.
-    pub(crate) fn has_answers(&self, node: NodeNo) -> bool {
-        let children = |index| self.shape.child_of(node, index).into_iter().flat_map(Child::nodes);
-        let has_one = |index| self.answer(node, index).is_some() || children(index).any(|it| self.has_answers(it));
-        self.answers.len() > 0 && self.shape.options(node).action.is_some() && self.all_of(node).range().any(has_one)
+    /// Whether the node is an approval with an answer, or has one in its children. Those in `ignored` do not count.
+    pub(crate) fn has_answers(&self, node: NodeNo, ignored: &BTreeSet<NodeNo>) -> bool {
+        let inner = |index| self.shape.child_of(node, index).into_iter().flat_map(Child::nodes);
+        let has_one =
+            |index| self.answer(node, index).is_some() || inner(index).any(|it| self.has_answers(it, ignored));
+        let may_have = self.answers.len() > 0 && self.shape.options(node).action.is_some() && !ignored.contains(&node);
+        may_have && self.all_of(node).range().any(has_one)
     }
 
     /// The first instance of a child that failed or expired without being optional.

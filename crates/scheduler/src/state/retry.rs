@@ -7,7 +7,7 @@ use antfarm_model::{FeatureLevel, NodeNo, When};
 use super::graph::GraphRecord;
 use super::instance::{Ending, Instance, InstanceState};
 use super::kinds::FailureKind;
-use super::{Child, ConditionState, Instances, Shape, Stage};
+use super::{Child, ConditionState, InstanceId, Instances, Shape, Stage};
 use crate::levels::Rule;
 
 /// Why a retry runs a node.
@@ -155,7 +155,8 @@ impl<'a> Planner<'a> {
             let discards = requested
                 .or_else(|| self.is_outdated(node, own, has_result).then_some(RetryReason::Outdated))
                 .or_else(|| starts.asks.contains(&node).then_some(RetryReason::AsksAgain));
-            own.waits |= starts.guards.contains(&node);
+            let is_corrected = obeys_guards && record.is_corrected(node);
+            own.waits |= is_corrected || starts.guards.contains(&node);
             let (all, touched) = (discards.is_some(), starts.touched.get(&node));
             let bypassed = own.bypassed || record.is_declined(node) || (!all && record.lacks_success(node));
             let is_held = obeys_guards && !all && has_result && (own.waits || bypassed);
@@ -171,7 +172,7 @@ impl<'a> Planner<'a> {
             let passed_failure = shape.has_guards(node)
                 && record.gates.get(node.0 as usize).is_some_and(|gate| !gate.failures.is_empty());
             let may_run_now = !has_result && starts.guards.contains(&node);
-            let reruns = all || may_run_now || own.follows_rerun || !is_complete || passed_failure;
+            let reruns = all || is_corrected || may_run_now || own.follows_rerun || !is_complete || passed_failure;
             for successor in shape.successors(node) {
                 let next = &mut inherited[row(successor.node)];
                 next.requested |= requested.is_some() || touched.is_some();
@@ -204,7 +205,7 @@ impl<'a> Planner<'a> {
         let options = shape.options(node);
         let asks_again = || {
             (own.follows_discard && options.approval().is_some())
-                || (own.waits && has_result && self.record.has_answers(node))
+                || (own.waits && has_result && self.record.has_answers(node, &BTreeSet::new()))
         };
         own.outdated || (own.follows_rerun && shape.when(node) != When::Success) || (self.obeys_guards && asks_again())
     }
@@ -236,6 +237,20 @@ impl GraphRecord {
                     .any(|one| (*scope == Scope::All || !one.is_done()) && (is_restored || one.may_have_taken_effect()))
         };
         plan.nodes.iter().filter(is_repeated).map(|planned| planned.node).collect()
+    }
+
+    /// Whether an operator may mark the instance as succeeded: its program failed, and nothing has gone on without it.
+    #[doc(hidden)]
+    pub fn can_be_corrected(&self, id: InstanceId) -> bool {
+        let has_failed =
+            |one: &Instance| one.state == InstanceState::Failed && !one.is_done() && !one.closed.is_empty();
+        self.instance(id.node, id.index).is_some_and(has_failed)
+    }
+
+    /// Whether the node has a result from an operator that its successors have not seen.
+    fn is_corrected(&self, node: NodeNo) -> bool {
+        let is_decided = |index| self.instance(node, index)?.closed.last()?.decided.as_ref();
+        self.unreleased(node).is_some_and(|all| all.iter().any(|(index, ())| is_decided(*index).is_some()))
     }
 
     /// Whether the node's `if` is false, or is false for every item.

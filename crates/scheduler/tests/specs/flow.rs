@@ -4,6 +4,7 @@ mod approvals;
 mod child_order;
 mod cleanup;
 mod conditions;
+mod corrections;
 mod joins;
 mod optional;
 mod retries;

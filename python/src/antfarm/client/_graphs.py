@@ -1,12 +1,13 @@
 """Requests about graphs."""
 
-from collections.abc import Iterable, Iterator, Mapping
+import os
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from time import monotonic, sleep
 from typing import Any, Literal, cast
 
 from antfarm.client import views
 from antfarm.client._bundles import Bundles, Files
-from antfarm.client._messages import given, route
+from antfarm.client._messages import Repeated, given, route
 from antfarm.errors import ConflictError
 
 ATTEMPTS_STOP_SECONDS = 60
@@ -23,8 +24,7 @@ class Graphs(Bundles):
         files: Files | None = None,
     ) -> views.Graph:
         """Submits a graph, as a mapping or YAML text. Submitting the same graph again returns the existing one."""
-        query = {"id": id} | {f"param.{name}": "null" if v is None else v for name, v in (params or {}).items()}
-        request = route("POST /v1/graphs", query=query, body=document)
+        request = route("POST /v1/graphs", query={"id": id} | param_query(params), body=document)
         return cast(views.Graph, self._send_with_files(request, files, is_safe=True).json())
 
     def submit_batch(
@@ -80,15 +80,54 @@ class Graphs(Bundles):
         """
         run = self.graph(graph).get("run", 1) if run is None else run
         body = given({"run": run, "from": from_node, "repeat_irrevocable": repeat_irrevocable})
-        deadline = monotonic() + ATTEMPTS_STOP_SECONDS
-        while True:
-            try:
-                return self._call(views.RetriedGraph, route("POST /v1/graphs/{id}/retry", graph, body=body))
-            except ConflictError as error:
-                if error.kind != "attempts-stopping" or monotonic() > deadline:
-                    raise
-            sleep(RETRY_PAUSE_SECONDS)
+        return once_stopped(lambda: self._call(views.RetriedGraph, route("POST /v1/graphs/{id}/retry", graph, body=body)))
+
+    def revise(
+        self,
+        graph: str,
+        document: Mapping[str, Any] | str | None = None,
+        *,
+        params: Mapping[str, object] | None = None,
+        files: Files | None = None,
+        from_nodes: Sequence[str] = (),
+        dry_run: bool = False,
+        repeat_irrevocable: bool = False,
+        bypass_approvals: bool = False,
+        run: int | None = None,
+        by: str | None = None,
+    ) -> views.RetriedGraph:
+        """Continues a finished graph with a new document and its `files`, or without one, with its own.
+
+        Unchanged nodes keep their results, and parameters that are not given keep their values. The response's `plan`
+        says what runs. With `dry_run`, nothing changes. `run` is the run that a dry run has planned for.
+        """
+        query = param_query(params) | {
+            "run": self.graph(graph).get("run", 1) if run is None else run,
+            "from": Repeated([from_nodes] if isinstance(from_nodes, str) else from_nodes),
+            "dry_run": dry_run,
+            "repeat_irrevocable": repeat_irrevocable,
+            "bypass_approvals": bypass_approvals,
+            "by": os.environ.get("USER") if by is None else by,
+        }
+        request = route("POST /v1/graphs/{id}/runs", graph, query=query, body=document)
+        return once_stopped(lambda: cast(views.RetriedGraph, self._send_with_files(request, files).json()))
 
     def delete_graph(self, graph: str) -> None:
         """Removes a finished graph with its results and files."""
         self._send(route("DELETE /v1/graphs/{id}", graph))
+
+
+def param_query(params: Mapping[str, object] | None) -> dict[str, object]:
+    return {f"param.{name}": "null" if value is None else value for name, value in (params or {}).items()}
+
+
+def once_stopped(send: Callable[[], views.RetriedGraph]) -> views.RetriedGraph:
+    """Repeats a request while the graph's cancelled attempts are stopping."""
+    deadline = monotonic() + ATTEMPTS_STOP_SECONDS
+    while True:
+        try:
+            return send()
+        except ConflictError as error:
+            if error.kind != "attempts-stopping" or monotonic() > deadline:
+                raise
+        sleep(RETRY_PAUSE_SECONDS)

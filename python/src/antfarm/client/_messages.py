@@ -13,6 +13,10 @@ from antfarm.errors import ApiError, ProtocolError
 MAX_QUOTED_BYTES = 200
 
 
+class Repeated(tuple[str, ...]):
+    """The values of a query parameter that appears once for each."""
+
+
 @dataclass(frozen=True)
 class Request:
     method: str
@@ -29,7 +33,8 @@ class Request:
 
     @property
     def target(self) -> str:
-        values = {name: v if isinstance(v, str) else json.dumps(v) for name, v in given(self.query).items()}
+        pairs = [(name, v) for name, it in given(self.query).items() for v in (it if isinstance(it, Repeated) else [it])]
+        values = [(name, v if isinstance(v, str) else json.dumps(v)) for name, v in pairs]
         return f"{self.path}?{urlencode(values, quote_via=quote)}" if values else self.path
 
 

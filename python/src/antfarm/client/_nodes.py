@@ -69,7 +69,7 @@ class Nodes(Session):
         by: str | None = None,
         why: str | None = None,
     ) -> views.DecidedNode:
-        """Resolves an instance in `needs_decision`. `fence` names the attempt whose outcome is unknown."""
+        """Resolves an instance in `needs_decision`, or lets a failed one succeed. `fence` names its last attempt."""
         body = given({"verdict": verdict, "fence": fence, "result": result, "by": by, "why": why})
         body["assume_ended"] = assume_ended
         request = route("POST /v1/graphs/{id}/nodes/{node}/decide", graph, node, body=body)

@@ -4,14 +4,17 @@ from __future__ import annotations
 
 import dataclasses
 import os
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
 from contextvars import Token
+from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, TypeVar, get_origin, overload
+from typing import TYPE_CHECKING, Any, TypeVar, cast, get_origin, overload
 
+from ..errors import NotFoundError
 from .build.contents import Contents
 from .build.handles import Handle, Source
-from .build.options import PARAM_TYPES, GraphOptions, ScheduleOptions, read
+from .build.options import PARAM_TYPES, GraphOptions, ResumeOptions, ScheduleOptions, read
 from .build.scope import Scope, active
 from .errors import MISSING_GUARD, GraphError
 from .runtime import attempt
@@ -81,20 +84,57 @@ class Graph:
         timeout: float | None = None,
         check: bool = True,
         progress: bool | None = None,
+        resume: bool = False,
+        **options: Unpack[ResumeOptions],
     ) -> Run:
         """Submits the graph and waits for it, as `submit` and `Run.wait` do. Ctrl-C cancels the run."""
-        submission = self._prepare(params)
-        run = submission.new_run(id, client)
+        run, start = self._starter(params, id, client, resume, options)
         with run.cancel_on_interrupt():
-            submission.submit(run)
+            start()
             return run.wait(timeout=timeout, check=check, progress=progress)
 
-    def submit(self, *, params: Params = None, id: str | None = None, client: Client | None = None) -> Run:
-        """Starts a run under a new id. With the `id` of an equal graph that exists, returns that run instead."""
-        submission = self._prepare(params)
-        run = submission.new_run(id, client)
-        submission.submit(run)
+    def submit(
+        self,
+        *,
+        params: Params = None,
+        id: str | None = None,
+        client: Client | None = None,
+        resume: bool = False,
+        **options: Unpack[ResumeOptions],
+    ) -> Run:
+        """Starts a run under a new id. With the `id` of an equal graph that exists, returns that run instead.
+
+        With `resume`, a finished run of that `id` continues with the current source. It keeps the results of the calls
+        whose arguments are unchanged, and the parameters that are not given.
+        """
+        run, start = self._starter(params, id, client, resume, options)
+        start()
         return run
+
+    def plan(
+        self, id: str, *, params: Params = None, client: Client | None = None, **options: Unpack[ResumeOptions]
+    ) -> views.RetryPlan:
+        """Says what `run(id=id, resume=True)` would keep and what it would run, and changes nothing."""
+        client = client or Client()
+        earlier = client.graph(id)
+        plan = self._prepare(params, earlier).revise(client, earlier, options, dry_run=True)
+        return cast("views.RetryPlan", plan)
+
+    def _starter(
+        self, params: Params, id: str | None, client: Client | None, resume: bool, options: ResumeOptions
+    ) -> tuple[Run, Callable[[], None]]:
+        read(options, ResumeOptions)
+        if (resume and id is None) or (options and not resume):
+            raise GraphError("resume=True needs the id of the run" if resume else f"{min(options)} needs resume=True")
+        self._check()
+        client, earlier = client or Client(), None
+        with suppress(NotFoundError):
+            earlier = client.graph(id) if resume and id else None
+        submission = self._prepare(params, earlier)
+        run = submission.new_run(id, client)
+        if earlier is None or earlier.get("finished_at") is None:
+            return run, partial(submission.submit, run)
+        return run, partial(submission.resume, run, earlier, options)
 
     def schedule(
         self, *, params: Params = None, client: Client | None = None, **timing: Unpack[ScheduleOptions]
@@ -106,11 +146,17 @@ class Graph:
         """Writes NAME.yaml and the directory NAME.files, for `antfarm submit`. With a timing, it is a schedule."""
         self._prepare(params).save(Path(path), read(timing, ScheduleOptions))
 
-    def _prepare(self, params: Params) -> Submission:
+    def _check(self) -> None:
         if attempt.in_worker:
             raise GraphError(MISSING_GUARD if attempt.is_importing else "a task cannot run a graph; use @subgraph")
         if not self._scope.nodes:
             raise GraphError(f"the graph {self.name} is empty; call its tasks inside `with graph:`")
+
+    def _prepare(self, params: Params, earlier: views.Graph | None = None) -> Submission:
+        self._check()
         from .submit.submission import Submission
 
-        return Submission(self._scope, {"id": self.name, **self._fields}, params or {}, self._files, self._dependencies)
+        header = {"id": self.name, **self._fields}
+        submission = Submission(self._scope, header, params or {}, self._files, self._dependencies)
+        submission.keep_params(earlier.get("params", {}) if earlier else {})
+        return submission

@@ -295,3 +295,29 @@ fn the_lease_ttl_that_a_restore_assumes_can_be_raised_by_a_foragers_report_or_by
     assert_eq!(restore(&cluster, &["--previous-lease", "1h"])["previous_lease"], "1h");
     await_review(&cluster, |review| review["lease_wait_ms"].as_u64() > Some(3_000_000));
 }
+
+#[test]
+fn after_a_restore_a_success_does_not_settle_the_node_that_had_its_number_before_a_lost_revision() {
+    let cluster = start(Cluster::spec().foragers(1).queen_settings(SHORT_LEASE));
+    let write = |text: String| cluster.scratch().write("g.yaml", &text).display().to_string();
+    let (ask, [ann, bob]) = ("{approval: {prompt: x}}", ["ann", "bob"].map(|who| step(&cluster, "pay", who, &["go"])));
+    let file = write(format!("{{id: g, nodes: {{go: {ask}, ann: {ann}, bob: {bob}}}}}"));
+    let _ = cluster.antfarm(&["submit", &file]).exits(0);
+    back_up(&cluster);
+    write(format!("{{id: g, nodes: {{go: {ask}, bob: {bob}}}}}"));
+    for command in
+        [&["graph", "cancel", "g"][..], &["graph", "retry", "g", "--with", &file], &["node", "approve", "g/go"]]
+    {
+        let _ = cluster.antfarm(command).exits(0);
+    }
+    await_count(&cluster, "bob.began", 1);
+    restore(&cluster, &[]);
+    let undecided = |review: &Value| rows(&review["undecided"], &["node", "reported"]);
+    await_review(&cluster, |review| undecided(review) == ["ann none", "bob running"]);
+    allow(&cluster, &["bob"]);
+    await_review(&cluster, |review| undecided(review) == ["ann none", "bob succeeded"]);
+    // The forager sends its reports in order, so the leader has handled that one before this graph ends.
+    super::run_graph(&cluster, "later");
+    assert_eq!(decide_all(&cluster, &["succeed"]), ["g bob"]);
+    assert_eq!(super::get(&cluster, "/v1/graphs/g/nodes/ann")["state"], "needs_decision");
+}

@@ -86,11 +86,17 @@ impl GraphRecord {
     /// comes from a result, the index identifies the item only for attempts in the instance's history. The same
     /// holds for the number of a child's node.
     #[doc(hidden)]
-    pub fn had_same_item(&self, AttemptId { instance: InstanceId { node, index, .. }, fence }: &AttemptId) -> bool {
+    pub fn had_same_item(&self, attempt: &AttemptId) -> bool {
+        let node = attempt.instance.node;
+        let is_fixed = self.expanded.get(&node).is_none() && self.shape.owner(node).is_none();
+        self.had_list_before(node, attempt.fence) && (is_fixed || self.has_record_of(attempt))
+    }
+
+    /// Whether the attempt is among the closed ones of its instance.
+    #[doc(hidden)]
+    pub fn has_record_of(&self, AttemptId { instance, fence }: &AttemptId) -> bool {
         let is_it = |closed: &ClosedAttempt| closed.fence == *fence && closed.forager != Restore::UNKNOWN_FORAGER;
-        let is_on_record = || self.instance(*node, *index).is_some_and(|instance| instance.closed.iter().any(is_it));
-        let is_fixed = self.expanded.get(node).is_none() && self.shape.owner(*node).is_none();
-        self.had_list_before(*node, *fence) && (is_fixed || is_on_record())
+        self.instance(instance.node, instance.index).is_some_and(|instance| instance.closed.iter().any(is_it))
     }
 
     /// Whether the node's current `for_each` list already existed when the attempt with this fence was assigned. For
@@ -125,7 +131,7 @@ impl GraphRecord {
         self.unreleased(node).map_or(0, |indexes| u32::try_from(indexes.len()).unwrap_or(u32::MAX))
     }
 
-    fn unreleased(&self, node: NodeNo) -> Option<&SharedMap<u32, ()>> {
+    pub(crate) fn unreleased(&self, node: NodeNo) -> Option<&SharedMap<u32, ()>> {
         self.restored.as_ref()?.unreleased.get(&node)
     }
 

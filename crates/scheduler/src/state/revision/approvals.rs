@@ -72,6 +72,8 @@ impl Carried {
     pub(crate) fn reused_approvals(&self, plan: &RetryPlan, is_new_code: bool) -> Vec<NodeNo> {
         let (record, shape) = (&self.record, self.record.shape());
         let (mut reused, mut leads_to_change) = (Vec::new(), vec![false; shape.node_count()]);
+        // The nodes whose answers are discarded or already reported. Children come before their parents.
+        let mut handled = BTreeSet::new();
         for &PlannedNode { node, ref scope, reason, .. } in plan.nodes.iter().rev() {
             let (options, is_changed) = (shape.options(node), self.changed.contains_key(&node));
             let precedes_change = shape.successors(node).iter().any(|next| leads_to_change[next.node.0 as usize]);
@@ -85,9 +87,9 @@ impl Carried {
                 }
             }
             let is_outdated = precedes_change || (is_changed && options.approval().is_some());
-            if is_outdated && *scope != Scope::All && record.has_answers(node) {
-                reused.push(node);
-            }
+            let is_reused = is_outdated && *scope != Scope::All && record.has_answers(node, &handled);
+            reused.extend(is_reused.then_some(node));
+            handled.extend((options.action.is_some() && (is_reused || *scope == Scope::All)).then_some(node));
         }
         reused
     }

@@ -195,7 +195,7 @@ impl Carrier<'_, '_> {
             }
         }
         let Some(restored) = &old.restored else { return };
-        for (node, indexes) in restored.unreleased.iter().filter(|(node, _)| old.shape.is_irrevocable(**node)) {
+        for (node, indexes) in restored.unreleased.iter() {
             for (index, ()) in indexes.iter() {
                 if let Some((node, index)) = forward(record, (*node, *index)) {
                     record.restored_mut().withhold(node, [index]);

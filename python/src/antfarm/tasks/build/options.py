@@ -80,6 +80,14 @@ class GraphOptions(Policies, total=False):
     on_cancel: Literal["stop", "cleanup"]
 
 
+class ResumeOptions(TypedDict, total=False):
+    """`rerun` names nodes that run again with all that follows them. The other two are the flags of `graph retry`."""
+
+    rerun: Sequence[str]
+    repeat_irrevocable: bool
+    bypass_approvals: bool
+
+
 class ScheduleOptions(TypedDict, total=False):
     """The timing of a schedule."""
 

@@ -36,6 +36,8 @@ class Run:
         self.client, self.id = client, id
         self._scope, self._local_files = scope, local_files
         self._has_warned = False
+        self.plan: views.RetryPlan | None = None
+        """What `resume=True` has kept, and what it runs."""
 
     def __repr__(self) -> str:
         return f"<Run {self.id}>"
@@ -77,7 +79,7 @@ class Run:
         self.client.cancel(self.id)
 
     def retry(self) -> Run:
-        """Starts the nodes again that did not succeed, with the source that was submitted."""
+        """Starts the nodes again that did not succeed, with the submitted source. For a fix, use `resume=True`."""
         self.client.retry(self.id)
         return self
 

@@ -10,17 +10,18 @@ import shutil
 import time
 import warnings
 from collections.abc import Iterator, Mapping, Sequence
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Any
 
 from ...client import Client, views
-from ...errors import InvalidError, printable
+from ...errors import ConflictError, InvalidError, printable
 from ..build.contents import Entry
-from ..build.options import PARAM_TYPES
+from ..build.options import PARAM_TYPES, ResumeOptions
 from ..build.scope import Scope
 from ..build.task import BUNDLE_DIRECTORY, COMMAND, is_declared_idempotent
 from ..errors import GraphError, GraphWarning
+from ..values import FILE, TAG
 from .bundle import Bundle, write_files
 from .results import find
 from .run import Run
@@ -55,10 +56,55 @@ class Submission:
         unique = f"{self.name:.103}-{time.strftime('%Y%m%d-%H%M%S', time.gmtime())}-{secrets.token_hex(4)}"
         return Run(client or Client(), unique if id is None else id, self.scope, self.contents.files)
 
+    def keep_params(self, earlier: Mapping[str, str | None]) -> None:
+        """Takes over the values of an earlier revision for the parameters that are not given."""
+        for name, default in self.header.get("params", {}).items():
+            if name not in self.params and (text := earlier.get(name)) is not None:
+                with suppress(ValueError):
+                    self.params[name] = text if param_type(default) == "string" else json.loads(text)
+                if name not in self.params or json.dumps({TAG: FILE})[1:-1] in text:
+                    raise GraphError(f"parameter {name} had a file or a value of another type; give it again")
+                check_param(name, self.params[name], self.header["params"])
+
     def submit(self, run: Run) -> None:
-        with self.explaining_size():
-            graph = run.client.submit(self.graph() | {"id": run.id}, files=self.bundle.archive(BUNDLE_DIRECTORY))
+        try:
+            with self.explaining_size():
+                graph = run.client.submit(self.document(run.id), files=self.bundle.archive(BUNDLE_DIRECTORY))
+        except ConflictError as error:
+            if "graph retry" not in error.detail:
+                raise
+            advice = "once it has finished, resume=True continues it with this source; another id runs everything again"
+            detail = f"another graph with the id {run.id} exists: {advice}"
+            raise ConflictError(error.status, error.kind, detail) from None
         warn(graph.get("warnings", []))
+
+    def resume(self, run: Run, earlier: views.Graph, options: ResumeOptions) -> None:
+        run.plan = plan = self.revise(run.client, earlier, options, dry_run=False)
+        if plan and plan["changed_files"] and not plan["runs"]:
+            message = f"{run.id} has succeeded with older code, and nothing runs again; name the calls in rerun=[...]"
+            warnings.warn(message, GraphWarning, stacklevel=3)
+
+    def revise(
+        self, client: Client, earlier: views.Graph, options: ResumeOptions, *, dry_run: bool
+    ) -> views.RetryPlan | None:
+        with self.explaining_size():
+            revised = client.revise(
+                earlier["id"],
+                self.document(earlier["id"]),
+                files=self.bundle.archive(BUNDLE_DIRECTORY),
+                from_nodes=options.get("rerun", ()),
+                dry_run=dry_run,
+                repeat_irrevocable=options.get("repeat_irrevocable", False),
+                bypass_approvals=options.get("bypass_approvals", False),
+                run=earlier.get("run", 1),
+            )
+        warn(revised.get("warnings", []))
+        return revised.get("plan")
+
+    def document(self, id: str) -> dict[str, Any]:
+        """The graph under this id, with a record of the given parameters for a later revision."""
+        given = {name: value if isinstance(value, str) else json.dumps(value) for name, value in self.params.items()}
+        return self.graph() | {"id": id} | ({"x-antfarm-params": given} if given else {})
 
     def schedule(self, timing: dict[str, Any], client: Client | None) -> views.AppliedSchedule:
         document, files = timing | {"graph": self.graph()}, self.bundle.archive(BUNDLE_DIRECTORY)
@@ -111,10 +157,13 @@ class Submission:
 def check_param(name: str, value: Any, declared: Mapping[str, Any]) -> None:
     if name not in declared:
         raise GraphError(f"no parameter is named {name!r}; declared: {', '.join(declared) or 'none'}")
-    default = declared[name]
-    expected = default.get("$required", "map") if isinstance(default, dict) else json_type(default)
+    expected = param_type(declared[name])
     if json_type(value) != expected:
         raise GraphError(f"parameter {name} must be a {expected}, not {value!r:.60}")
+
+
+def param_type(default: Any) -> str | None:
+    return default.get("$required", "map") if isinstance(default, dict) else json_type(default)
 
 
 def json_type(value: Any) -> str | None:

@@ -7,7 +7,7 @@ use antfarm_api::requests::{DecideRequest, NoQuery};
 use antfarm_api::view;
 use antfarm_api::views::{JsonText, NodeDecision};
 use antfarm_model::Fence;
-use antfarm_scheduler::{Command, Decision, Reply, Verdict};
+use antfarm_scheduler::{Command, Decision, Reply, Rule, Verdict};
 use axum::Json;
 use axum::extract::Path;
 use bytes::Bytes;
@@ -20,7 +20,7 @@ use crate::config::Size;
 /// Maximum size of a decision's `by` and `why` fields.
 const MAX_TEXT_BYTES: usize = 1_024;
 
-/// Resolves an instance in `needs_decision`.
+/// Resolves an instance in `needs_decision`, or marks a failed one as succeeded.
 pub(crate) async fn post(
     api: Api,
     Path((id, node)): Path<(String, String)>,
@@ -28,7 +28,13 @@ pub(crate) async fn post(
     body: Bytes,
 ) -> Result<Json<NodeDecision>, Problem> {
     let request: DecideRequest = json(&body)?;
-    let instance = api.unless_archived(&id, Api::snapshot).await?.instance_id(&node)?;
+    let snapshot = api.unless_archived(&id, Api::snapshot).await?;
+    let instance = snapshot.instance_id(&node)?;
+    let is_correction = request.verdict == Requested::Succeed && snapshot.graph.can_be_corrected(instance);
+    drop(snapshot);
+    if is_correction {
+        api.require_level(Rule::Revisions.since(), "`succeed` for a failed node").await?;
+    }
     let verdict = match (request.verdict, request.result) {
         (Requested::Retry, None) => Verdict::Retry { assume_ended: request.assume_ended },
         (Requested::Fail, None) => Verdict::Fail,

@@ -36,8 +36,9 @@ impl Api {
     /// Replaces the advice to retry an instance that has failed at its memory limit.
     pub(super) fn explain_memory_kill(&self, id: InstanceId, view: &mut ExplanationView) {
         if self.shared.replica.read(|state| state.instance(id).is_some_and(|(_, it)| it.failed_at_memory_limit())) {
-            view.change =
-                Some("a retry has the same limit; raise `resources.memory`, and submit under a new id".into());
+            view.change = Some(
+                "a retry has the same limit; raise `resources.memory`, then run `antfarm graph retry --with`".into(),
+            );
         }
     }
 }

@@ -7,9 +7,10 @@ use antfarm_api::views::{JsonText, LostAttempt, RestoreReview, UndecidedInstance
 use antfarm_model::document::arguments_as_written;
 use antfarm_model::{EffectClass, Fence, GraphNo, Name, NodeNo, WallTime};
 use antfarm_protocol::{PastAttempt, PastEnd, PastOutcome, PastStart};
-use antfarm_scheduler::{Activation, AttemptId, Ending, FailureKind, GraphRecord, InstanceId, State};
+use antfarm_scheduler::{Activation, AttemptId, Ending, FailureKind, GraphRecord, InstanceId, Rule, State};
 
 use crate::convert::ToApi;
+use crate::leader::identity::{has_same_arguments, is_same_call};
 
 /// Outcomes in ascending precedence. An instance with several attempts reports the outcome that comes last here.
 const PRECEDENCE: [Reported; 7] = [
@@ -98,22 +99,17 @@ impl Evidence {
         (start, end): (Option<PastStart>, Option<PastEnd>),
     ) {
         let (known, name) = (state.graph(id.graph), start.as_ref().map(|start| start.node.as_str()));
-        let family = known.map(|graph| Family::of(graph, id.node, name));
         let node = known.and_then(|graph| current_number(graph, &AttemptId { instance: id, fence }, name));
+        let family = known.map(|graph| Family::of(graph, node.unwrap_or(id.node), name));
         let (graph, id) = (node.and(known), InstanceId { node: node.unwrap_or(id.node), ..id });
         let is_same_item = graph.is_some_and(|graph| {
-            let has_same_arguments = |digest: &str| {
-                // An older leader sent `$failures` in the measured form.
-                [GraphRecord::arguments_within, GraphRecord::measured_arguments].iter().any(|render| {
-                    let now = render(graph, id.node, Some(id.index), state.args_limit());
-                    now.is_ok_and(|now| PastStart::digest(&now) == digest)
-                })
-            };
-            let recorded = start.as_ref().and_then(|start| start.args_digest.as_deref());
-            graph.had_same_item(&AttemptId { instance: id, fence })
+            let attempt = AttemptId { instance: id, fence };
+            let may_be_revised = state.follows(Rule::Revisions) && !graph.has_record_of(&attempt);
+            let is_other = |start: &PastStart| start.args_digest.is_some() && !is_same_call(state, graph, id, start);
+            (graph.had_same_item(&attempt) && !(may_be_revised && start.as_ref().is_some_and(is_other)))
                 || (graph.had_list_before(id.node, fence)
                     && id.index < graph.instance_count(id.node)
-                    && recorded.is_some_and(has_same_arguments))
+                    && start.as_ref().is_some_and(|start| has_same_arguments(state, graph, id, start)))
         });
         let instance = graph.and_then(|graph| graph.instance(id.node, id.index)).filter(|_| is_same_item);
         let closed = instance.and_then(|instance| instance.closed.iter().find(|closed| closed.fence == fence));
@@ -171,11 +167,12 @@ impl Evidence {
     }
 }
 
-/// The number that an attempt's node has now. The previous cluster may have started sub-graphs in another order, so
-/// their nodes are found by name.
+/// The number that an attempt's node has now. The previous cluster may have started sub-graphs in another order, or
+/// revised the graph, so such nodes are found by name.
 fn current_number(graph: &GraphRecord, attempt: &AttemptId, name: Option<&str>) -> Option<NodeNo> {
     let (shape, node) = (graph.shape(), attempt.instance.node);
-    let is_same = shape.node(node).is_some() && (shape.owner(node).is_none() || graph.had_same_item(attempt));
+    let has_name = shape.node(node).is_some_and(|node| name.is_none_or(|name| name == node.id));
+    let is_same = has_name && (shape.owner(node).is_none() || graph.had_same_item(attempt));
     if is_same { Some(node) } else { shape.node_named(name?) }
 }
 

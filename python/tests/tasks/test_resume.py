@@ -1,0 +1,90 @@
+"""Continuing a failed run after a fix."""
+
+import json
+import os
+
+import pytest
+import steps
+from clusters import kill_leader
+from scripts import python, write
+
+from antfarm import Graph, GraphError
+
+SCRIPT = """
+    import json, sys
+    from pathlib import Path
+    from antfarm import Graph, RunFailed, subgraph, task
+
+    def note(step):
+        with open(LEDGER, "a") as ledger:
+            print(step, file=ledger)
+
+    @task(effects="irrevocable")
+    def bill(count: int) -> list[int]:
+        note("bill")
+        return list(range(count))
+
+    @task
+    def fetch(number: int) -> Path:
+        note("fetch")
+        Path("raw").write_text(str(number))
+        return Path("raw")
+
+    @task
+    def score(raw: Path) -> int:
+        note("score")
+        assert int(raw.read_text()) not in BROKEN
+        return int(raw.read_text())
+
+    @subgraph
+    def each(number: int) -> int:
+        return score(fetch(number))
+
+    @task
+    def total(scores: list[int]) -> int:
+        note("total")
+        return sum(scores)
+
+    with Graph("scores") as graph:
+        result = total(each.map(bill(graph.param("count", 1))))
+
+    if __name__ == "__main__":
+        id, params = sys.argv[1], json.loads(sys.argv[2])
+        try:
+            run = graph.run(id=id, params=params, resume=True)
+            print(run.result(result), run.plan["runs"])
+        except RunFailed:
+            print(graph.plan(id)["keeps"])
+"""
+
+
+def test_resume_runs_only_the_failed_items_with_the_fixed_source(secure_cluster, tmp_path, name):
+    ledger, count = tmp_path / "ledger", int(os.environ.get("ANTFARM_TEST_ITEMS", "10"))
+
+    def run(broken, params):
+        write(tmp_path, {"main.py": SCRIPT.replace("LEDGER", repr(str(ledger))).replace("BROKEN", broken)})
+        return python("main.py", name, json.dumps(params), cwd=tmp_path)
+
+    assert run("(2, 5, 7)", {"count": count}).stdout == f"{1 + 3 * count - 6}\n"
+    kill_leader(secure_cluster)
+    assert run("()", {}).stdout == f"{count * (count - 1) // 2} 7\n"
+    assert "nothing runs again" in run("[]", {}).stderr
+    lines = ledger.read_text().split()
+    assert [lines.count(step) for step in ("bill", "fetch", "score", "total")] == [1, count, count + 3, 1]
+
+
+def test_another_graph_under_the_same_id_names_resume(client, name):
+    def graph(error):
+        with Graph("g") as graph:
+            steps.throw(error)
+        return graph
+
+    graph("ValueError").run(id=name, check=False)
+    with pytest.raises(Exception, match="resume=True continues it"):
+        graph("KeyError").run(id=name)
+    assert graph("KeyError").plan(name)["steps"][0]["reason"] == "changed"
+    assert client.graph(name)["run"] == 1
+    with pytest.raises(GraphError, match="needs the id"):
+        graph("KeyError").run(resume=True)
+    with pytest.raises(GraphError, match="rerun needs resume=True"):
+        graph("KeyError").run(id=name, rerun=["throw"])

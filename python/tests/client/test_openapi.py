@@ -30,6 +30,7 @@ ARGUMENTS = {
     "digest": DIGEST,
     "progress": None,
     "paths": None,
+    "from_nodes": ["a"],
 }
 
 # One response that satisfies most methods. Each list holds its own name, which shows the field that a method reads.
@@ -69,6 +70,7 @@ def check_request(request):
     assert {name for name, one in declared.items() if one.get("required") or name == "Idempotency-Key"} <= set(sent)
     for name, text in sent.items():
         schema = declared[name]["schema"]
+        schema = schema["items"] if schema["type"] == "array" else schema  # a parameter that is repeated
         validate(text if "string" in schema["type"] else json.loads(text), schema)
     if request.body or operation.get("requestBody", {}).get("required"):
         content = operation["requestBody"]["content"][request.media_type]

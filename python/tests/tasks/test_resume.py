@@ -9,6 +9,7 @@ from clusters import kill_leader
 from scripts import python, write
 
 from antfarm import Graph, GraphError
+from antfarm.errors import ConflictError
 
 SCRIPT = """
     import json, sys
@@ -80,7 +81,7 @@ def test_another_graph_under_the_same_id_names_resume(client, name):
         return graph
 
     graph("ValueError").run(id=name, check=False)
-    with pytest.raises(Exception, match="resume=True continues it"):
+    with pytest.raises(ConflictError, match="resume=True continues it"):
         graph("KeyError").run(id=name)
     assert graph("KeyError").plan(name)["steps"][0]["reason"] == "changed"
     assert client.graph(name)["run"] == 1

@@ -80,7 +80,9 @@ class Graphs(Bundles):
         """
         run = self.graph(graph).get("run", 1) if run is None else run
         body = given({"run": run, "from": from_node, "repeat_irrevocable": repeat_irrevocable})
-        return once_stopped(lambda: self._call(views.RetriedGraph, route("POST /v1/graphs/{id}/retry", graph, body=body)))
+        return once_stopped(
+            lambda: self._call(views.RetriedGraph, route("POST /v1/graphs/{id}/retry", graph, body=body))
+        )
 
     def revise(
         self,

@@ -33,7 +33,9 @@ class Request:
 
     @property
     def target(self) -> str:
-        pairs = [(name, v) for name, it in given(self.query).items() for v in (it if isinstance(it, Repeated) else [it])]
+        pairs = [
+            (name, v) for name, it in given(self.query).items() for v in (it if isinstance(it, Repeated) else [it])
+        ]
         values = [(name, v if isinstance(v, str) else json.dumps(v)) for name, v in pairs]
         return f"{self.path}?{urlencode(values, quote_via=quote)}" if values else self.path
 

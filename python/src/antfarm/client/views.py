@@ -89,6 +89,15 @@ class Outputs(TypedDict):
     files: int
 
 
+class Revision(TypedDict):
+    at: str
+    by: str
+    digest: str
+    number: int
+    run: int
+    token: NotRequired[str | None]
+
+
 AttemptState = Literal[
     "open", "succeeded", "failed", "cancelled", "timed_out", "interrupted", "lost", "rejected", "returned"
 ]
@@ -106,6 +115,7 @@ class Attempt(TypedDict):
     manner: NotRequired[str | None]
     message: NotRequired[str | None]
     outputs: NotRequired[Outputs | None]
+    revision: NotRequired[Revision | None]
     started_at: NotRequired[str | None]
     state: AttemptState
 
@@ -685,6 +695,8 @@ class Graph(TypedDict):
     number: int
     on_deadline: OnDeadline
     on_failure: OnFailure
+    params: NotRequired[dict[str, str | None]]
+    revisions: NotRequired[list[Revision]]
     run: NotRequired[int]
     state: GraphState
     submitted_at: str
@@ -808,8 +820,31 @@ class ResultView(TypedDict):
     result: Any
 
 
+class RetryStep(TypedDict):
+    action: str
+    count: int
+    examples: list[str]
+    node: str
+    reason: NotRequired[str | None]
+
+
+class RetryPlan(TypedDict):
+    approvals: list[str]
+    changed_files: list[str]
+    cleaned_up: list[str]
+    from_older_code: int
+    irrevocable: list[str]
+    keeps: int
+    more_steps: int
+    removed: list[str]
+    run: int
+    runs: int
+    steps: list[RetryStep]
+
+
 class RetriedGraph(Graph):
     new: bool
+    plan: NotRequired[RetryPlan | None]
 
 
 class SubmittedBatch(TypedDict):

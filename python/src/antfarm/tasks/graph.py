@@ -115,7 +115,7 @@ class Graph:
         self, id: str, *, params: Params = None, client: Client | None = None, **options: Unpack[ResumeOptions]
     ) -> views.RetryPlan:
         """Says what `run(id=id, resume=True)` would keep and what it would run, and changes nothing."""
-        client = client or Client()
+        client = self._connect(client)
         earlier = client.graph(id)
         plan = self._prepare(params, earlier).revise(client, earlier, options, dry_run=True)
         return cast("views.RetryPlan", plan)
@@ -126,8 +126,7 @@ class Graph:
         read(options, ResumeOptions)
         if (resume and id is None) or (options and not resume):
             raise GraphError("resume=True needs the id of the run" if resume else f"{min(options)} needs resume=True")
-        self._check()
-        client, earlier = client or Client(), None
+        client, earlier = self._connect(client), None
         with suppress(NotFoundError):
             earlier = client.graph(id) if resume and id else None
         submission = self._prepare(params, earlier)
@@ -151,6 +150,12 @@ class Graph:
             raise GraphError(MISSING_GUARD if attempt.is_importing else "a task cannot run a graph; use @subgraph")
         if not self._scope.nodes:
             raise GraphError(f"the graph {self.name} is empty; call its tasks inside `with graph:`")
+
+    def _connect(self, client: Client | None) -> Client:
+        self._check()
+        from ..client import Client  # Workers have no client.
+
+        return client or Client()
 
     def _prepare(self, params: Params, earlier: views.Graph | None = None) -> Submission:
         self._check()

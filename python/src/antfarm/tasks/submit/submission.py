@@ -52,9 +52,9 @@ class Submission:
         made_idempotent = sorted(name for name in idempotent if not is_declared_idempotent(find(name)))
         self.bundle = Bundle(self.contents, files, dependencies, made_idempotent)
 
-    def new_run(self, id: str | None, client: Client | None) -> Run:
+    def new_run(self, id: str | None, client: Client) -> Run:
         unique = f"{self.name:.103}-{time.strftime('%Y%m%d-%H%M%S', time.gmtime())}-{secrets.token_hex(4)}"
-        return Run(client or Client(), unique if id is None else id, self.scope, self.contents.files)
+        return Run(client, unique if id is None else id, self.scope, self.contents.files)
 
     def keep_params(self, earlier: Mapping[str, str | None]) -> None:
         """Takes over the values of an earlier revision for the parameters that are not given."""

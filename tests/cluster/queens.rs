@@ -4,6 +4,7 @@ mod addresses;
 mod busy;
 mod capacity;
 mod delayed_write;
+mod failed_retention;
 mod follow;
 mod leader_killed;
 mod leader_paused;

@@ -10,7 +10,7 @@ use crate::error::ClientError;
 use crate::store::or_unknown_route;
 
 impl Client {
-    /// Lists archived graphs, most recently finished first. `search` selects those whose id contains it. A page can be
+    /// Lists archived graphs, most recently archived first. `search` selects those whose id contains it. A page can be
     /// short or empty before the list ends.
     pub async fn list_archived_graphs(&self, page: &Page, search: Option<&str>) -> Result<GraphList, ClientError> {
         self.read(searched(Operation::ListArchivedGraphs, page, search)).await.map_err(or_unknown_route)

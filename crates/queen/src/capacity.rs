@@ -3,11 +3,12 @@
 //! Every queen measures its resources (`sampler.rs`) and reports them to the others. All queens store the same state,
 //! so the leader checks the size of its own copy against each report (`accounting.rs`). The scheduler's [`Room`]
 //! decides which graphs may use the memory that is left. Large temporary values take room in `budget.rs`, and
-//! `buffers.rs` sizes the queues and caches.
+//! `buffers.rs` sizes the queues and caches. Before anything is refused or held, old failed graphs give way (`release.rs`).
 
 mod accounting;
 mod budget;
 mod buffers;
+mod release;
 pub(crate) mod sampler;
 mod shortage;
 pub(crate) mod watermarks;
@@ -20,6 +21,7 @@ use antfarm_env::Env;
 use antfarm_model::{GraphNo, Limits, LogIndex, MemberId};
 use antfarm_replication::Replica;
 use antfarm_scheduler::{GraphPhase, GraphRecord, Growth, Room, State};
+use tokio::time::sleep;
 
 pub(crate) use self::accounting::LargeGraph;
 use self::accounting::{Accounting, Count, Measurement};
@@ -98,14 +100,29 @@ impl Capacity {
         self.responses.of_size(watermarks::response_bytes(self.memory_bytes()))
     }
 
-    /// Reserves room for a submission on all members.
+    /// Reserves room for a submission on all members. Waits briefly if old failed graphs must first give way.
     pub(crate) async fn admit(&self, demand: Demand) -> Result<Reservation, Shortage> {
-        self.admit_to(0, demand).await
+        let asked_at = self.env.monotonic();
+        loop {
+            match self.admit_to(0, demand).await {
+                Err(_) if self.release_for(0, demand) && self.may_wait(asked_at) => sleep(release::POLL).await,
+                result => return result,
+            }
+        }
+    }
+
+    /// Reserves room in a graph of `size` bytes, for a caller that tries again instead of waiting.
+    pub(crate) async fn admit_now(&self, size: u64, demand: Demand) -> Result<Reservation, Shortage> {
+        let result = self.admit_to(size, demand).await;
+        if result.is_err() {
+            self.release_for(size, demand);
+        }
+        result
     }
 
     /// Reserves room for a graph's next child. After a refusal, [`Self::holds_child`] tells when to try again.
     pub(crate) async fn admit_child(&self, graph: GraphNo, size: u64, demand: Demand) -> Option<Reservation> {
-        let reservation = self.admit_to(size, demand).await.ok();
+        let reservation = self.admit_now(size, demand).await.ok();
         let refused = &mut self.accounting().refused_children;
         refused.remove(&graph);
         refused.extend(reservation.is_none().then_some((graph, demand)));

@@ -7,13 +7,18 @@ use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use antfarm_model::{FeatureLevel, Limits, Order, Placement, Span};
-use antfarm_scheduler::{ArchiveCommand, Policy, Rule, Settings, State};
+use antfarm_scheduler::{ArchiveCommand, ArchiveRoot, Policy, Rule, Settings, State};
 
 use crate::config::{QueenConfig, QueenOptions, Size};
 
 const ARCHIVE_KEY: &str = "retention.archive";
 
 const DEFAULT_ARCHIVE: Span = Span::from_secs(90 * 24 * 3_600);
+
+const FAILED_KEY: &str = "retention.failed";
+
+/// The default of `retention.failed` in a new cluster.
+const DEFAULT_FAILED: Span = Span::from_secs(7 * 24 * 3_600);
 
 /// Values as written in a configuration file, by key.
 pub(crate) type Values = BTreeMap<String, String>;
@@ -24,13 +29,16 @@ pub(crate) struct ClusterSettings {
     /// The configured `retention.archive`, which is replicated with the archive.
     archive: Span,
     can_archive: bool,
+    /// The configured `retention.failed`.
+    failed: Option<Span>,
     observed: Mutex<Observed>,
 }
 
 #[derive(Default)]
 struct Observed {
     stored: Option<Settings>,
-    archive: Option<Span>,
+    archive: ArchiveRoot,
+    level: FeatureLevel,
     /// Whether a majority of the voters has the same configured values as this queen.
     has_majority: bool,
 }
@@ -43,7 +51,8 @@ impl ClusterSettings {
         let (poison_limit, order, placement) = (config.scheduler.poison_limit, options.order, options.placement);
         let configured = Settings { policy, limits, poison_limit, args_bytes, order, placement };
         let archive = options.archive_retention.unwrap_or(DEFAULT_ARCHIVE);
-        Self { configured, archive, can_archive: options.has_archive_store(), observed: Mutex::default() }
+        let (can_archive, failed) = (options.has_archive_store(), options.failed_retention);
+        Self { configured, archive, can_archive, failed, observed: Mutex::default() }
     }
 
     /// The effective settings: the replicated ones, or this queen's own if none are replicated yet. `scheduler.order`
@@ -68,19 +77,27 @@ impl ClusterSettings {
     /// The values in this queen's configuration file.
     pub(crate) fn configured(&self) -> Values {
         // Omit the default, so that the values equal those of an older queen with the same file.
-        with_archive(&self.configured, Some(self.archive).filter(|archive| *archive != DEFAULT_ARCHIVE))
+        let archive = Some(self.archive).filter(|archive| *archive != DEFAULT_ARCHIVE);
+        with_retention(&self.configured, archive, self.failed.map(|failed| failed.to_string()))
     }
 
     /// The effective values.
     pub(crate) fn effective(&self) -> Values {
-        let archive = self.observed().archive;
-        with_archive(&self.current(), archive)
+        let (current, archive) = (self.current(), self.observed().archive);
+        with_retention(&current, archive.retention, Some(self.failed_retention().to_string()))
+    }
+
+    /// The effective `retention.failed`.
+    pub(crate) fn failed_retention(&self) -> Span {
+        let finished = self.current().policy.retention;
+        self.observed().archive.retention_of_failed(finished)
     }
 
     /// Updates the cached copy of the replicated settings, and returns the effective settings.
     pub(crate) fn refresh(&self, state: &State) -> Settings {
         self.observed().stored = state.settings();
-        self.observed().archive = state.archive().retention;
+        self.observed().archive = state.archive();
+        self.observed().level = state.feature_level();
         self.current()
     }
 
@@ -105,11 +122,23 @@ impl ClusterSettings {
         (Rule::Files.applies_at(level) && is_due).then_some(ArchiveCommand::SetRetention(self.archive))
     }
 
+    /// Like [`pending`](Self::pending), for `retention.failed`. `initial_level` is the level of a new cluster. Only such
+    /// a cluster gets a default, so that an upgrade changes no retention.
+    pub(crate) fn pending_failed(&self, state: &State, initial_level: Option<FeatureLevel>) -> Option<ArchiveCommand> {
+        let (stored, is_new) = (state.archive(), initial_level.is_some());
+        let is_due = is_new || (stored.failed_retention != self.failed && self.observed().has_majority);
+        let default = if is_new { Some(DEFAULT_FAILED) } else { stored.default_failed_retention };
+        (Rule::FailedRetention.applies_at(initial_level.unwrap_or(state.feature_level())) && is_due)
+            .then_some(ArchiveCommand::SetFailedRetention { configured: self.failed, default })
+    }
+
     /// Describes each value in this queen's configuration file that differs from the replicated value.
     pub(crate) fn differences(&self) -> Vec<String> {
-        let Observed { stored, archive, .. } = *self.observed();
-        let own = with_archive(&self.configured, Some(self.archive));
-        stored.map(|stored| differences(&own, &with_archive(&stored, archive))).unwrap_or_default()
+        let Observed { stored: Some(stored), archive, level, .. } = *self.observed() else { return Vec::new() };
+        let text = |failed: Option<Span>| failed.map_or_else(|| "unset".to_owned(), |failed| failed.to_string());
+        let failed = Rule::FailedRetention.applies_at(level).then(|| text(archive.failed_retention));
+        let own = with_retention(&self.configured, Some(self.archive), Some(text(self.failed)));
+        differences(&own, &with_retention(&stored, archive.retention, failed))
     }
 
     fn observed(&self) -> MutexGuard<'_, Observed> {
@@ -125,9 +154,10 @@ pub(crate) fn differences(actual: &Values, expected: &Values) -> Vec<String> {
     actual.iter().filter_map(phrase).collect()
 }
 
-fn with_archive(settings: &Settings, archive: Option<Span>) -> Values {
+fn with_retention(settings: &Settings, archive: Option<Span>, failed: Option<String>) -> Values {
     let mut all = values(settings);
     all.extend(archive.map(|archive| (ARCHIVE_KEY.to_owned(), archive.to_string())));
+    all.extend(failed.map(|failed| (FAILED_KEY.to_owned(), failed)));
     all
 }
 

@@ -4,6 +4,7 @@
 //! with rebuilt ones.
 
 mod allocations;
+mod finished;
 mod forager_set;
 mod free;
 mod needs;
@@ -59,8 +60,7 @@ pub(crate) struct Index {
     pub(crate) graphs: BTreeMap<Name, GraphNo>,
     pub(crate) schedules: ScheduleIndex,
     pub(crate) open_attempts: OpenAttempts,
-    /// Finished graphs, ordered by finish time.
-    pub(crate) finished: BTreeSet<(antfarm_model::Elapsed, GraphNo)>,
+    pub(crate) finished: finished::Finished,
     pub(crate) ready: ReadyQueues,
     pub(crate) timers: Timers,
     pub(crate) waits: waits::Waits,
@@ -109,7 +109,7 @@ impl Index {
         for graph in core.graphs.values() {
             index.graphs.insert(graph.shape().graph().id.clone(), graph.no);
             if let Some((_, elapsed)) = graph.finished_at {
-                index.finished.insert((elapsed, graph.no));
+                index.finished.insert((elapsed, graph.no), graph.state());
             }
             index.ready.add_graph(graph);
             index.timers.add_graph(graph);
@@ -225,7 +225,7 @@ impl Index {
 
     /// Memory use in bytes. O(graphs).
     pub(crate) fn bytes(&self) -> usize {
-        let graphs = of_map(&self.graphs) + of_set(&self.finished) + self.schedules.bytes();
+        let graphs = of_map(&self.graphs) + self.finished.bytes() + self.schedules.bytes();
         let foragers = of_map(&self.foragers)
             + of_map(&self.forager_names)
             + of_map(&self.changed.of)

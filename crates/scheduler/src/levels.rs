@@ -78,6 +78,8 @@ pub enum Rule {
     AnySucceeded,
     /// A graph can be revised, and the state holds the values of its parameters for that.
     Revisions,
+    /// Failed and expired graphs have a retention of their own.
+    FailedRetention,
 }
 
 impl Rule {
@@ -116,6 +118,7 @@ impl Rule {
             | Self::AttemptDetails
             | Self::RetryGuards
             | Self::Revisions
+            | Self::FailedRetention
             | Self::AnySucceeded => FeatureLevel::V4,
         }
     }

@@ -75,7 +75,7 @@ impl Client {
         self.read(paged(page, Operation::ListGraphs.path())).await
     }
 
-    /// Lists archived graphs, most recently finished first. `search` selects those whose id contains it. A page can be
+    /// Lists archived graphs, most recently archived first. `search` selects those whose id contains it. A page can be
     /// short or empty before the list ends.
     #[deprecated(since = "0.3.0", note = "use `list_archived_graphs`")]
     pub async fn archived_graphs(&self, page: &Page, search: Option<&str>) -> Result<GraphPage, ClientError> {

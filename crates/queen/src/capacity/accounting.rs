@@ -8,6 +8,7 @@ use antfarm_model::{GraphNo, LogIndex, MemberId, Name};
 use antfarm_scheduler::{GraphPhase, Room, Snapshot};
 
 use super::Shortage;
+use super::release::Released;
 use super::watermarks::{Demand, Pressure, attempts_on_disk, disk_pressure, headroom};
 
 #[derive(Default)]
@@ -26,6 +27,7 @@ pub(super) struct Accounting {
     pub(super) attempt_bytes: u64,
     /// The demand of each graph's next child, if that child was refused.
     pub(super) refused_children: BTreeMap<GraphNo, Demand>,
+    pub(super) released: Released,
 }
 
 /// One measurement of the state's size.
@@ -87,7 +89,7 @@ impl Accounting {
         self.members.iter().filter_map(|(member, (resources, _))| Some((resources.state_limit_bytes?, *member)))
     }
 
-    fn state_bytes(&self) -> u64 {
+    pub(super) fn state_bytes(&self) -> u64 {
         let Self { measured, counted, .. } = self;
         let graphs = if counted.index > measured.index { counted.graph_bytes } else { measured.graph_bytes };
         // Both estimates of the growth include the new graphs.
@@ -95,7 +97,12 @@ impl Accounting {
     }
 
     pub(super) fn room(&self) -> Option<Room> {
-        let (limit, used) = (self.limits().min()?.0, self.state_bytes() + self.reserved.state_bytes);
+        self.room_at(self.state_bytes())
+    }
+
+    /// The room that would be left if the state had this size.
+    pub(super) fn room_at(&self, state_bytes: u64) -> Option<Room> {
+        let (limit, used) = (self.limits().min()?.0, state_bytes + self.reserved.state_bytes);
         Some(Room { limit, used, attempt_bytes: self.attempt_bytes, attempts: self.attempts })
     }
 
@@ -111,17 +118,33 @@ impl Accounting {
 
     /// Why `demand` cannot be added to a graph of `size` bytes.
     pub(super) fn refusal(&self, demand: Demand, size: u64, applied_bytes: u64) -> Option<Shortage> {
+        self.refusal_at(self.state_bytes(), demand, size, applied_bytes)
+    }
+
+    /// The refusal if the state had `state_bytes`.
+    pub(super) fn refusal_at(
+        &self,
+        state_bytes: u64,
+        demand: Demand,
+        size: u64,
+        applied_bytes: u64,
+    ) -> Option<Shortage> {
         let (bytes, large) = (demand.state_bytes, self.measured.large.iter().map(|graph| graph.bytes));
-        if self.room().is_some_and(|room| !room.admits(bytes, size + bytes, large)) {
+        if self.room_at(state_bytes).is_some_and(|room| !room.admits(bytes, size + bytes, large)) {
             return self.memory_shortage(bytes);
         }
-        self.disk_shortage(Pressure::RefuseSubmissions, self.reserved.plus(demand), applied_bytes)
+        self.disk_shortage(
+            Pressure::RefuseSubmissions,
+            self.reserved.plus(demand).plus(Demand { state_bytes, log_bytes: 0 }),
+            applied_bytes,
+        )
     }
 
     /// How many more attempts the members' disks allow, besides those that are open or `proposed`.
     pub(super) fn assignable(&self, proposed: u64, applied_bytes: u64) -> Result<u64, Shortage> {
-        self.disk_shortage(Pressure::HoldAssignments, Demand::default(), applied_bytes).map_or(Ok(()), Err)?;
-        let most = self.disks(Demand::default(), applied_bytes).filter_map(|(member, resources, demand)| {
+        let state = Demand { state_bytes: self.state_bytes(), log_bytes: 0 };
+        self.disk_shortage(Pressure::HoldAssignments, state, applied_bytes).map_or(Ok(()), Err)?;
+        let most = self.disks(state, applied_bytes).filter_map(|(member, resources, demand)| {
             Some((attempts_on_disk(headroom(resources, demand)?, self.attempt_bytes), member))
         });
         let Some((attempts, member)) = most.min() else { return Ok(u64::MAX) };
@@ -129,19 +152,18 @@ impl Accounting {
         if left > 0 { Ok(left) } else { Err(Shortage::DiskForResults { member, attempts }) }
     }
 
-    /// Finds the first member whose disk pressure would reach `level` if `extra` were added.
-    fn disk_shortage(&self, level: Pressure, extra: Demand, applied_bytes: u64) -> Option<Shortage> {
-        let mut disks = self.disks(extra, applied_bytes);
+    /// Finds the first member whose disk pressure would reach `level` with `total`, which includes the state.
+    fn disk_shortage(&self, level: Pressure, total: Demand, applied_bytes: u64) -> Option<Shortage> {
+        let mut disks = self.disks(total, applied_bytes);
         let (member, resources, demand) =
             disks.find(|(_, resources, demand)| disk_pressure(resources, *demand) >= level)?;
         Some(Shortage::Disk { member, left: headroom(resources, demand)?, min_free: resources.min_free_bytes })
     }
 
-    /// Each member's report, with the demand on its disk if `extra` were added.
-    fn disks(&self, extra: Demand, applied_bytes: u64) -> impl Iterator<Item = (MemberId, &Resources, Demand)> {
-        let state_bytes = self.state_bytes();
+    /// Each member's report, with the demand on its disk: `total` and the log since the report.
+    fn disks(&self, total: Demand, applied_bytes: u64) -> impl Iterator<Item = (MemberId, &Resources, Demand)> {
         self.members.iter().map(move |(member, (resources, then))| {
-            (*member, resources, extra.plus(Demand { state_bytes, log_bytes: applied_bytes.saturating_sub(*then) }))
+            (*member, resources, total.plus(Demand { state_bytes: 0, log_bytes: applied_bytes.saturating_sub(*then) }))
         })
     }
 }

@@ -55,6 +55,9 @@ pub struct QueenOptions {
         skip_serializing_if = "Option::is_none"
     )]
     pub archive_retention: Option<Span>,
+    /// How long a failed or expired graph is kept. `None` means the cluster's default.
+    #[serde(rename = "retention.failed", with = "super::text::optional_span", skip_serializing_if = "Option::is_none")]
+    pub failed_retention: Option<Span>,
     /// The disk headroom below which submissions are refused. `None` derives it from the size of the disk.
     #[serde(rename = "storage.min_free", skip_serializing_if = "Option::is_none")]
     pub min_free: Option<Size>,

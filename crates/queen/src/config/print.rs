@@ -86,6 +86,7 @@ impl QueenConfig {
                 Some(value) => writeln!(text, "{name} = {value}"),
                 None if SWITCHES.contains(&setting.key) => writeln!(text, "# {name} = true"),
                 None if setting.key == "scheduler.order" => writeln!(text, "# {name} = \"fair\""),
+                None if setting.key == "retention.failed" => writeln!(text, "# {name} = \"7d\""),
                 None if setting.key == "retention.archive" => writeln!(text, "# {name} = \"90d\""),
                 None if setting.key == "backup.every" => writeln!(text, "# {name} = \"1h\""),
                 None if setting.key == "backup.keep" => writeln!(text, "# {name} = 24"),

@@ -155,6 +155,11 @@ pub(super) const SETTINGS: &[Setting] = &[
     setting("limits.frame_bytes", Size("128KiB", "128MiB"), "Maximum size of a frame between queen and forager."),
     setting("limits.connections", Number(64, 65_536), "Maximum number of concurrent client and forager connections."),
     setting("retention.finished", Span("0ms", "3650d"), "How long a finished graph is kept."),
+    option(
+        "retention.failed",
+        Span("0ms", "3650d"),
+        "How long a failed or expired graph is kept. New clusters default to 7d, unless `finished` is under 1d.",
+    ),
     setting("retention.dedupe_window", Span("0ms", "3650d"), "How long the id of a removed graph stays reserved."),
     option(
         "retention.archive",

@@ -82,14 +82,17 @@ impl Archiver {
 }
 
 impl Task {
-    /// Replicates the setting and publishes the lag. It never waits for the store, and never returns.
+    /// Replicates the retention settings and publishes the lag. It never waits for the store, and never returns.
     async fn supervise(&self) {
         let settings = &self.context.shared.settings;
         loop {
             sleep(POLL).await;
             let lag = self.context.read(|state| self.lag(state));
             self.reports.lock().archive_lag = lag.unwrap_or_default();
-            if let Some(command) = self.context.read(|state| settings.pending_archive(state, state.feature_level())) {
+            let pending = self.context.read(|state| {
+                [settings.pending_archive(state, state.feature_level()), settings.pending_failed(state, None)]
+            });
+            for command in pending.into_iter().flatten() {
                 let _ = self.propose(command).await; // the next round repeats it
             }
         }

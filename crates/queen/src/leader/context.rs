@@ -58,8 +58,9 @@ impl Context {
         let configure = shared.settings.pending(initial_level.unwrap_or(level)).map(Box::new).map(Command::Configure);
         // The archive must be on before the first decision, which could remove graphs.
         let archive = replica.read(|state| shared.settings.pending_archive(state, initial_level.unwrap_or(level)));
-        let commands: Vec<Command> =
-            raise.into_iter().flatten().chain(configure).chain(archive.map(Command::from)).collect();
+        let failed = replica.read(|state| shared.settings.pending_failed(state, initial_level));
+        let retention = archive.into_iter().chain(failed).map(Command::from);
+        let commands: Vec<Command> = raise.into_iter().flatten().chain(configure).chain(retention).collect();
         if led_before || !commands.is_empty() {
             commit_barrier(shared, epoch, commands).await?;
         }

@@ -115,6 +115,10 @@ impl Planner {
         context.read(|state| {
             // Every tick requests a decision, so assignments resume when a shortage ends.
             let budget = Budget { instances: self.observe(context, state), sweep };
+            if sweep {
+                context.shared.capacity.keep_margin(state, now.elapsed);
+            }
+            self.in_flight.released = context.shared.capacity.released();
             self.permit_at = state.next_permit_after(now.elapsed);
             let mut commands = decide(state, &self.in_flight, now, liveness, &policy, budget);
             if !budget.sweep {

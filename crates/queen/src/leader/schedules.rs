@@ -177,7 +177,7 @@ async fn admit(context: &Context, planned: Vec<Planned>) -> (Vec<Command>, Vec<R
     let (mut commands, mut reservations) = (Vec::new(), Vec::new());
     for (command, demand) in planned {
         if let Some(demand) = demand {
-            let Ok(reservation) = context.shared.capacity.admit(demand).await else { continue };
+            let Ok(reservation) = context.shared.capacity.admit_now(0, demand).await else { continue };
             reservations.push(reservation);
         }
         commands.push(Command::Schedule(command));

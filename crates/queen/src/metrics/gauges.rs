@@ -80,6 +80,7 @@ fn restore(page: &mut Page, state: &State) {
 /// Adds the gauges for the scheduler's work. Takes time linear in the number of foragers.
 fn work(page: &mut Page, state: &State) {
     page.gauge("antfarm_graphs", "Stored graphs, including finished ones.", state.graph_count());
+    page.gauge("antfarm_failed_graphs", "Stored graphs that failed or expired.", state.failed_graph_count());
     let approvals = state.pending_count(Pending::Approval, None);
     page.gauge("antfarm_pending_approvals", "Approvals that wait for an answer.", approvals);
     let requests = state.request_counts();
@@ -152,6 +153,10 @@ fn resources(page: &mut Page, shared: &Shared) {
     let attempts = shared.replica.read(antfarm_scheduler::State::open_count) as u64;
     let reserved = attempts * attempt_bytes(&shared.settings.current().limits);
     page.gauge("antfarm_state_reserved_bytes", "Memory reserved for the results of open attempts.", reserved);
+    let help = "How long a failed or expired graph is kept while there is room.";
+    page.gauge("antfarm_failed_retention_seconds", help, shared.settings.failed_retention().to_std());
+    let help = "Failed graphs whose retention this queen ended early, to make room.";
+    page.counter("antfarm_failed_graphs_released_total", help, shared.capacity.released_count());
     let working = shared.capacity.operations().taken_bytes() + shared.capacity.responses().taken_bytes();
     page.gauge("antfarm_working_reserved_bytes", "Memory reserved for large operations and responses.", working);
     if let Some(bytes) = resources.disk_free_bytes {

@@ -2,12 +2,15 @@
 
 use std::time::Duration;
 
+use antfarm_api::AlarmName;
 use antfarm_model::{FeatureLevel, Span};
 use antfarm_queen::Size;
 use tokio::time::{Instant, sleep, timeout};
 
+use crate::alarms::wait_until_raised;
 use crate::cluster::{Cluster, WAIT_TIMEOUT, read, tick};
 use crate::forager::{Forager, hello};
+use crate::producer::wait_for;
 
 async fn wait_for_stored_ttl(cluster: &Cluster, secs: u64) {
     let ttl = || cluster.stored_settings(1).map(|settings| settings.policy.lease_ttl);
@@ -86,4 +89,39 @@ async fn raising_the_feature_level_replicates_the_settings_in_use() {
     assert_eq!(cluster.stored_settings(2), None);
     cluster.client().upgrade().await.expect("all queens support level 2");
     wait_for_stored_ttl(&cluster, 30).await;
+}
+
+async fn wait_for_failed_retention(cluster: &Cluster, expected: &str) {
+    let (client, entry) = (cluster.client(), format!(r#""retention.failed":"{expected}""#));
+    wait_for(async || read(&client, "/v1/cluster").await.ok().filter(|status| status.text().contains(&entry))).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_new_cluster_keeps_failed_graphs_for_a_week_whenever_its_files_do_not_say_otherwise() {
+    let mut cluster = Cluster::of(1, &[]).await;
+    wait_for_failed_retention(&cluster, "7d").await;
+    for (configured, expected) in [(Some(Span::from_secs(2 * 24 * 3_600)), "2d"), (None, "7d")] {
+        cluster.options(1).failed_retention = configured;
+        cluster.restart_with(1, |_| {}).await;
+        wait_for_failed_retention(&cluster, expected).await;
+    }
+    cluster.restart_with(1, |config| config.retention.finished = Span::from_secs(5)).await;
+    wait_for_failed_retention(&cluster, "5s").await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_upgraded_cluster_keeps_failed_graphs_longer_only_when_a_majority_sets_it() {
+    let mut cluster = Cluster::with_levels(&[FeatureLevel::V3, FeatureLevel::LATEST, FeatureLevel::LATEST], &[]).await;
+    let set = async |cluster: &mut Cluster, id| {
+        cluster.options(id).failed_retention = Some(Span::from_secs(3 * 24 * 3_600));
+        cluster.restart_with(id, |_| {}).await;
+    };
+    set(&mut cluster, 1).await;
+    cluster.client().upgrade().await.expect("all queens support level 4");
+    make_leader(&cluster, 1).await;
+    let alarm = wait_until_raised(&cluster, 1, AlarmName::SettingsDiffer, Some(1)).await;
+    assert!(alarm.message.contains("retention.failed is 3d instead of unset"), "{alarm:?}");
+    wait_for_failed_retention(&cluster, "1d").await;
+    set(&mut cluster, 2).await;
+    wait_for_failed_retention(&cluster, "3d").await;
 }

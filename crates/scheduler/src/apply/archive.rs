@@ -11,6 +11,9 @@ impl Step<'_> {
         let (now, root) = (self.elapsed(), &mut self.state.core.files.archive.root);
         match command {
             ArchiveCommand::SetRetention(retention) => root.retention = Some(*retention),
+            &ArchiveCommand::SetFailedRetention { configured, default } => {
+                (root.failed_retention, root.default_failed_retention) = (configured, default);
+            }
             ArchiveCommand::Expire(horizon) => root.horizon = root.horizon.max(now.min(*horizon)),
             ArchiveCommand::Graphs { replaces, head, archived } => {
                 for &(graph, run) in archived {

@@ -78,7 +78,7 @@ impl Step<'_> {
         record.phase = GraphPhase::Stopped(final_state);
         record.finished_at = Some((wall, elapsed));
         self.drop_pending_work(graph);
-        self.state.index.finished.insert((elapsed, graph));
+        self.state.index.finished.insert((elapsed, graph), final_state);
         self.emit(Event::Graph { graph, state: final_state, finished: true });
         self.update_run(graph);
     }

@@ -30,6 +30,13 @@ pub enum ArchiveCommand {
         /// The last log entry whose changes are archived.
         through: LogIndex,
     },
+    /// Sets `retention.failed`. Needs feature level 4.
+    SetFailedRetention {
+        /// The value in the queens' files, if they have one.
+        configured: Option<Span>,
+        /// The cluster's default. The first leader of a new cluster chooses it, and later ones repeat it.
+        default: Option<Span>,
+    },
 }
 
 impl ArchiveCommand {

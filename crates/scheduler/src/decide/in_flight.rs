@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use antfarm_model::{CostClass, ForagerNo, GraphNo, NodeNo, Resources, ToolNo};
+use antfarm_model::{CostClass, Elapsed, ForagerNo, GraphNo, NodeNo, Resources, ToolNo};
 
 use super::room::Room;
 use super::speculation::Foreseen;
@@ -54,6 +54,9 @@ pub struct InFlight {
     /// The memory that these proposals and further decisions share; `None` if it is unlimited.
     #[doc(hidden)]
     pub room: Option<Room>,
+    /// The last of the [spare graphs](State::spare_graphs) that must give up their room.
+    #[doc(hidden)]
+    pub released: Option<(Elapsed, GraphNo)>,
 }
 
 #[derive(Debug, Default)]

@@ -1,5 +1,7 @@
 //! Removes finished graphs whose retention has ended.
 
+use antfarm_model::{Elapsed, GraphNo, Span};
+
 use super::Now;
 use super::in_flight::InFlight;
 use crate::command::Command;
@@ -19,13 +21,51 @@ pub(super) fn remove_expired(
     policy: &Policy,
     sweep: bool,
 ) -> Vec<Command> {
-    let due = state.index.finished.iter().take_while(|(finished, _)| finished.plus(policy.retention) <= now.elapsed);
+    let due = state.due_graphs(now.elapsed, policy.retention, in_flight.released);
     if state.archive().is_on() || (!sweep && due.clone().nth(MAX_REMOVALS - 1).is_none()) {
         return Vec::new();
     }
-    due.map(|(_, graph)| *graph)
-        .filter(|graph| !in_flight.removes_graph(*graph) && state.open_attempts(*graph).next().is_none())
+    due.map(|(_, graph)| graph)
+        .filter(|graph| !in_flight.removes_graph(*graph))
         .take(MAX_REMOVALS)
         .map(|graph| Command::RemoveGraph { graph, dedupe_window: policy.dedupe_window })
         .collect()
+}
+
+impl State {
+    /// The graphs to remove or archive at `now`, if `retention.finished` is `finished`. O(log n) for each.
+    ///
+    /// First come those whose retention has ended, each with the time since then, the longest first. The
+    /// [spare graphs](Self::spare_graphs) up to `released` follow, without a time. None has an open attempt.
+    #[doc(hidden)]
+    pub fn due_graphs(
+        &self,
+        now: Elapsed,
+        finished: Span,
+        released: Option<(Elapsed, GraphNo)>,
+    ) -> impl Iterator<Item = (Option<Span>, GraphNo)> + Clone {
+        let all = self.index.finished.by_due_time(finished, self.archive().retention_of_failed(finished));
+        let expired = all.take_while(move |(due_at, _)| *due_at <= now).filter(|(_, graph)| self.is_idle(*graph));
+        let early = self.spare_graphs(now, finished).take_while(move |end| Some(*end) <= released);
+        expired.map(move |(due_at, graph)| (Some(now.since(due_at)), graph)).chain(early.map(|(_, no)| (None, no)))
+    }
+
+    /// The graphs that only `retention.failed` keeps, each with the time of its end, oldest first. O(log n) for each.
+    #[doc(hidden)]
+    pub fn spare_graphs(&self, now: Elapsed, finished: Span) -> impl Iterator<Item = (Elapsed, GraphNo)> + Clone {
+        let failed = self.archive().retention_of_failed(finished);
+        let oldest_kept = Elapsed(now.0.checked_sub(failed.0).map_or(0, |due| due.saturating_add(1)));
+        let kept = self.index.finished.failed.range((oldest_kept, GraphNo(0))..).copied();
+        kept.take_while(move |(end, _)| end.plus(finished) <= now).filter(|(_, graph)| self.is_idle(*graph))
+    }
+
+    /// The number of finished graphs that failed or expired.
+    #[doc(hidden)]
+    pub fn failed_graph_count(&self) -> usize {
+        self.index.finished.failed.len()
+    }
+
+    fn is_idle(&self, graph: GraphNo) -> bool {
+        self.open_attempts(graph).next().is_none()
+    }
 }

@@ -1,6 +1,6 @@
 //! Queries about the archive, and what waits to be written to it.
 
-use antfarm_model::{Elapsed, GraphNo};
+use antfarm_model::{Elapsed, GraphNo, Span};
 
 use super::State;
 use crate::state::{ArchiveRoot, TokenChange};
@@ -27,6 +27,7 @@ impl State {
     /// The finished graphs without open attempts, each with the time of its end, oldest first.
     #[doc(hidden)]
     pub fn removable_graphs(&self) -> impl Iterator<Item = (Elapsed, GraphNo)> {
-        self.index.finished.iter().copied().filter(|(_, graph)| self.open_attempts(*graph).next().is_none())
+        let all = self.index.finished.by_due_time(Span(0), Span(0));
+        all.filter(|(_, graph)| self.open_attempts(*graph).next().is_none())
     }
 }

@@ -25,7 +25,8 @@ impl State {
 
     /// The activation time of the restored cluster, derived from `restore_base`. It is later than the real time if the
     /// plan's `fence_above` raised the base.
-    pub(crate) fn restored_at(&self) -> Option<WallTime> {
+    #[doc(hidden)]
+    pub fn restored_at(&self) -> Option<WallTime> {
         self.restore_base().map(|base| WallTime(base / 1_000))
     }
 

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use antfarm_model::{BatchId, Elapsed, LogIndex, Name, Namespace, Series, Span, WallTime};
 
-use super::ClusterUid;
+use super::{ClusterUid, Policy};
 use crate::collections::{SharedMap, of_text};
 
 /// Empty below feature level 3.
@@ -15,7 +15,8 @@ pub(crate) struct Archive {
     pub(crate) pending: SharedMap<u64, TokenChange>,
 }
 
-/// The archive's setting and entry points. Its size does not depend on what is archived.
+/// The archive's entry points, and the retention settings that [`Policy`] lacks. Its size does not depend on what is
+/// archived.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct ArchiveRoot {
     /// `retention.archive`; `None` until a leader with a store has set it.
@@ -26,6 +27,10 @@ pub struct ArchiveRoot {
     pub predecessor: Option<Namespace>,
     /// The number of changes that were not recorded because too many were pending.
     pub dropped_changes: u64,
+    /// `retention.failed`, if the queens' files set it. It also applies while the archive is off.
+    pub failed_retention: Option<Span>,
+    /// What an unset `retention.failed` means. Only a cluster that was created at feature level 4 or later has it.
+    pub default_failed_retention: Option<Span>,
     pub(crate) next_change: u64,
     pub(crate) heads: [Option<BatchId>; Series::ALL.len()],
 }
@@ -64,6 +69,14 @@ impl ArchiveRoot {
     /// Whether retention archives graphs before it removes them.
     pub fn is_on(&self) -> bool {
         self.retention.is_some_and(|retention| retention > Span(0))
+    }
+
+    /// How long a failed or expired graph is kept, if other graphs are kept for `finished`.
+    ///
+    /// The default does not apply below the default of `retention.finished`: whoever shortens that wants graphs gone.
+    pub fn retention_of_failed(&self, finished: Span) -> Span {
+        let default = self.default_failed_retention.filter(|_| finished >= Policy::default().retention);
+        self.failed_retention.or(default).map_or(finished, |failed| failed.max(finished))
     }
 
     /// The newest batch of a series; `None` if it has none that has not expired.

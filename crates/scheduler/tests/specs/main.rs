@@ -20,6 +20,7 @@ mod drills;
 mod effects;
 mod events;
 mod explain;
+mod failed_retention;
 mod fair_order;
 mod fan_in;
 mod feature_levels;

@@ -52,7 +52,7 @@ class Graphs(Bundles):
         return self._pages(route("GET /v1/graphs", query={"state": state, "search": search, "order": order}), "graphs")
 
     def archived_graphs(self, *, search: str | None = None) -> Iterator[views.Graph]:
-        """Lists archived graphs, most recently finished first."""
+        """Lists archived graphs, most recently archived first."""
         return self._pages(route("GET /v1/archive/graphs", query={"search": search}), "graphs")
 
     def results(self, graph: str) -> Iterator[views.ResultView]:

@@ -64,16 +64,14 @@ impl Task {
 
     /// How long the oldest graph has been due; `None` if none is.
     pub(super) fn lag(&self, state: &State) -> Option<Span> {
-        self.overdue(state).next().map(|(lag, _)| lag)
+        self.overdue(state).next().map(|(lag, _)| lag.unwrap_or_default())
     }
 
-    fn overdue<'a>(&self, state: &'a State) -> impl Iterator<Item = (Span, GraphNo)> + use<'a> {
+    /// The due graphs with their lag. One that gives way to other work has none.
+    fn overdue<'a>(&self, state: &'a State) -> impl Iterator<Item = (Option<Span>, GraphNo)> + use<'a> {
         let (now, is_on) = (self.context.clock.now().elapsed, state.archive().is_on());
         let retention = self.context.settings.policy.retention.max(MIN_RETENTION);
-        state.removable_graphs().map_while(move |(finished, graph)| {
-            let due_at = finished.plus(retention);
-            (is_on && due_at <= now).then(|| (now.since(due_at), graph))
-        })
+        state.due_graphs(now, retention, self.context.shared.capacity.released()).take_while(move |_| is_on)
     }
 
     /// Archives up to `limit` graphs, and returns whether more are likely to be due.
@@ -96,14 +94,16 @@ impl Task {
     /// The graphs to archive now, and whether they fill a batch.
     fn next_batch(&self, state: &State, limit: usize) -> (Vec<Due>, bool) {
         let (mut graphs, mut instances, mut is_full) = (Vec::new(), 0, false);
-        let mut overdue = self.overdue(state).filter_map(|(_, graph)| state.graph(graph));
-        while !is_full && let Some(graph) = overdue.next() {
+        let mut overdue = self.overdue(state).filter_map(|(lag, graph)| Some((lag, state.graph(graph)?)));
+        let mut is_urgent = false;
+        while !is_full && let Some((lag, graph)) = overdue.next() {
+            is_urgent |= lag.is_none();
             graphs.push(graph);
             instances += u64::from(graph.counts().total());
             is_full = graphs.len() == limit || instances >= MAX_INSTANCES;
         }
         let linger = Span(self.context.settings.policy.retention.0 / LINGER_FRACTION).min(MAX_LINGER);
-        if !is_full && self.lag(state) < Some(linger) {
+        if !is_full && !is_urgent && self.lag(state) < Some(linger) {
             graphs.clear();
         }
         let due = graphs.into_iter().filter_map(|graph| {
@@ -115,7 +115,8 @@ impl Task {
     async fn write(&self, archive: &Archive, batch: &mut Batch, mut due: Vec<Due>) -> Result<Option<BatchId>, Stall> {
         let newest = archive.newest().await?;
         if self.context.read(State::archive).predecessor.is_some() {
-            due = without_archived(archive, &newest, due).await?;
+            let latest = self.context.read(|state| self.latest_archived_end(state, &newest));
+            due = without_archived(archive, &newest, latest, due).await?;
         }
         let mut logs = self.copy_logs(batch, &due).await?;
         let names: BTreeMap<_, _> =
@@ -136,6 +137,20 @@ impl Task {
             }
         }
         Ok(batch.finish(newest).await?)
+    }
+
+    /// An upper bound on the ends of the graphs that the previous cluster archived.
+    ///
+    /// Graphs are archived in the order in which their retention ends, so one that failed follows some that ended later.
+    fn latest_archived_end(&self, state: &State, newest: &Page) -> Option<WallTime> {
+        let finished = self.context.settings.policy.retention;
+        let delay = Span(state.archive().retention_of_failed(finished).0 - finished.0);
+        let bound = |view: Graph| {
+            let (end, has_failed) = (end(&view)?, matches!(view.state.as_str(), "failed" | "expired"));
+            let overtaken = end.plus(delay).min(state.restored_at().unwrap_or(end));
+            Some(if has_failed { end.max(overtaken) } else { end })
+        };
+        newest.entries.iter().filter_map(|entry| bound(entry.summary()?)).max()
     }
 
     async fn copy_logs(&self, batch: &mut Batch, due: &[Due]) -> Result<BTreeMap<GraphNo, Vec<ArchivedLog>>, Stall> {
@@ -160,12 +175,15 @@ impl Task {
 }
 
 /// Omits the graphs of a backup that the previous cluster went on to archive. Only its copies have the logs.
-async fn without_archived(archive: &Archive, newest: &Page, due: Vec<Due>) -> Result<Vec<Due>, Stall> {
-    let end = |view: &Graph| view.finished_at.as_ref()?.parse::<WallTime>().ok();
-    let latest = newest.entries.iter().filter_map(|entry| end(&entry.summary()?)).max();
+async fn without_archived(
+    archive: &Archive,
+    newest: &Page,
+    latest: Option<WallTime>,
+    due: Vec<Due>,
+) -> Result<Vec<Due>, Stall> {
     let mut rest = Vec::new();
     for one in due {
-        // Graphs are archived in the order of their ends, so a later one needs no lookup.
+        // A graph that ended after all archived ones needs no lookup.
         let found = if end(&one.view) <= latest {
             archive.find_from(newest, &one.view.id, Some(one.view.number)).await.map_err(Stall::from)
         } else {
@@ -177,4 +195,8 @@ async fn without_archived(archive: &Archive, newest: &Page, due: Vec<Due>) -> Re
         }
     }
     Ok(rest)
+}
+
+fn end(view: &Graph) -> Option<WallTime> {
+    view.finished_at.as_ref()?.parse().ok()
 }

@@ -3,6 +3,7 @@
 mod forager;
 mod instance;
 mod node;
+mod retention;
 mod revision;
 
 use antfarm_model::{GivenParams, SecretNames};
@@ -11,11 +12,12 @@ use super::frozen::{Frozen, frozen, stored_enum};
 use super::v1::values::{AttemptIdV1, InstanceIdV1};
 use super::v3::CommandV3;
 use crate::command::{Command, Entry, FlowCommand, LeaseCommand, ResourceCommand};
-use crate::storage::snapshot::{FlowRecord, Record, WorkflowRecord};
+use crate::storage::snapshot::{FilesRecord, FlowRecord, Record, WorkflowRecord};
 use forager::ForagerRecordV4;
 pub(super) use instance::InstanceV4;
 use instance::ObservedV4;
 pub(super) use node::NodeOptionsV4;
+use retention::{ArchiveCommandV4, ArchiveRootV4};
 use revision::{RetryCommandV4, RevisionV4};
 
 frozen! { struct EntryV4 for Entry { epoch: u64, wall: u64, elapsed: u64, commands: Vec<CommandV4> } }
@@ -27,6 +29,7 @@ stored_enum! {
         SetSecrets { forager: u32, incarnation: u64, secrets: SecretNames },
         Resources(Box<ResourceCommandV4>),
         Retry(Box<RetryCommandV4>),
+        Archive(Box<ArchiveCommandV4>),
     }
 }
 
@@ -36,6 +39,7 @@ impl Frozen<Command> for CommandV4 {
             || matches!(command, Command::Flow(flow) if FlowCommandV4::fits(flow))
             || matches!(command, Command::Lease(LeaseCommand::SetSecrets { .. }) | Command::Retry(_))
             || matches!(command, Command::Resources(it) if ResourceCommandV4::fits(it))
+            || matches!(command, Command::Archive(it) if ArchiveCommandV4::fits(it))
     }
 
     fn freeze(command: &Command) -> Self {
@@ -55,6 +59,11 @@ impl Frozen<Command> for CommandV4 {
         if let Command::Retry(retry) = command {
             return Self::Retry(Frozen::freeze(retry));
         }
+        if let Command::Archive(archive) = command
+            && ArchiveCommandV4::fits(archive)
+        {
+            return Self::Archive(Frozen::freeze(archive));
+        }
         Self::V3(CommandV3::freeze(command))
     }
 
@@ -62,6 +71,7 @@ impl Frozen<Command> for CommandV4 {
         match self {
             Self::V3(older) => older.thaw(),
             Self::Retry(retry) => Command::Retry(retry.thaw()),
+            Self::Archive(archive) => Command::Archive(archive.thaw()),
             Self::Flow(flow) => Command::Flow(flow.thaw()),
             Self::Resources(resources) => Command::Resources(resources.thaw()),
             Self::SetSecrets { forager, incarnation, secrets } => Command::Lease(LeaseCommand::SetSecrets {
@@ -96,6 +106,7 @@ stored_enum! {
         Expanded { node: u32, instances: Vec<InstanceV4> },
         Params(GivenParams),
         Revision(Box<RevisionV4>),
+        Archive(Box<ArchiveRootV4>),
     }
 }
 
@@ -113,6 +124,7 @@ impl Frozen<Record> for RecordV4 {
             Record::Instances(instances) | Record::Workflow(WorkflowRecord::Expanded { node: _, instances }) => {
                 instances.iter().all(InstanceV4::fits)
             }
+            Record::Files(FilesRecord::Archive(root)) => ArchiveRootV4::fits(root),
             _ => false,
         }
     }
@@ -130,6 +142,7 @@ impl Frozen<Record> for RecordV4 {
             }
             Record::Workflow(WorkflowRecord::Params(params)) => Self::Params(params.clone()),
             Record::Workflow(WorkflowRecord::Revision(revision)) => Self::Revision(Frozen::freeze(revision)),
+            Record::Files(FilesRecord::Archive(root)) => Self::Archive(Frozen::freeze(root)),
             older => unreachable!("{older:?} is not a record of format version 4"),
         }
     }
@@ -140,6 +153,7 @@ impl Frozen<Record> for RecordV4 {
             Self::Repeat { node, count } => Record::Workflow(WorkflowRecord::Repeat { node: node.thaw(), count }),
             Self::Params(params) => Record::Workflow(WorkflowRecord::Params(params)),
             Self::Revision(revision) => Record::Workflow(WorkflowRecord::Revision(revision.thaw())),
+            Self::Archive(root) => Record::Files(FilesRecord::Archive(root.thaw())),
             Self::Options(nodes) => FlowRecord::Options(nodes.thaw()).into(),
             Self::Instances(instances) => Record::Instances(instances.thaw()),
             Self::Expanded { node, instances } => {

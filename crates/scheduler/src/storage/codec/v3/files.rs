@@ -67,6 +67,7 @@ frozen! {
         Graphs { replaces: Option<BatchIdV3>, head: Option<BatchIdV3>, archived: Vec<(u64, u32)> },
         Changes { replaces: Option<BatchIdV3>, head: Option<BatchIdV3>, through: u64 },
     }
+    except ArchiveCommand::SetFailedRetention { .. }
 }
 
 frozen! {
@@ -78,6 +79,7 @@ frozen! {
         next_change: u64,
         heads: [Option<BatchIdV3>; 2],
     }
+    except failed_retention, default_failed_retention
 }
 
 frozen! { struct TokenChangeV3 for TokenChange { index: u64, at: u64, by: Name, action: Arc<str>, subject: Arc<str> } }

@@ -3,6 +3,8 @@
 mod flow;
 mod retry;
 
+use std::collections::BTreeMap;
+
 use serde::{Deserialize, Serialize};
 
 use crate::views::{DrillResultView, JsonText};
@@ -12,6 +14,9 @@ pub use flow::*;
 pub use retry::*;
 
 pub use crate::compat::requests::*;
+// The generator of the OpenAPI document uses the released name.
+#[cfg(test)]
+pub use TriggerRunRequest as TriggerRequest;
 
 /// Resolves an instance in `needs_decision`.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -104,12 +109,16 @@ pub struct TokenRequest {
 
 /// Runs a schedule's graph now.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = TriggerRequest))]
 #[serde(deny_unknown_fields)]
-pub struct TriggerRequest {
+pub struct TriggerRunRequest {
     /// A deduplication id that the client chooses. Requests with the same id start only one run.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub request_id: Option<u64>,
+    /// Values that replace the schedule's `params` for this run, as strings in command-line syntax. At most 8 KiB. Needs
+    /// feature level 4.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub params: BTreeMap<String, String>,
 }
 
 /// Queues runs for a schedule's past times. A date or a time without an offset is in the schedule's time zone.

@@ -1,7 +1,9 @@
 //! Schedule requests, which need feature level 2.
 
+use std::collections::BTreeMap;
+
 use antfarm_api::Operation;
-use antfarm_api::requests::{BackfillRequest, Page, TriggerRequest};
+use antfarm_api::requests::{BackfillRequest, Page, TriggerRunRequest};
 use antfarm_api::views::{Backfilled, Schedule, ScheduleChange, ScheduleList, TriggeredRun};
 use antfarm_model::ContentDigest;
 use bytes::Bytes;
@@ -47,8 +49,22 @@ impl Client {
 
     /// Runs a schedule's graph now. Choose `request_id` at random, and use it again after an unknown outcome.
     pub async fn trigger_schedule(&self, id: &str, request_id: u64) -> Result<TriggeredRun, ClientError> {
-        let request = TriggerRequest { request_id: Some(request_id) };
-        self.post(path(Operation::TriggerSchedule, &[id]), &request).await.map_err(or_unknown_route)
+        self.trigger_schedule_with(id, request_id, BTreeMap::new()).await
+    }
+
+    /// Like [`trigger_schedule`](Self::trigger_schedule), with values that replace the schedule's parameters for this
+    /// run. Each is the text that `--param` would take. Any need feature level 4.
+    pub async fn trigger_schedule_with(
+        &self,
+        id: &str,
+        request_id: u64,
+        params: BTreeMap<String, String>,
+    ) -> Result<TriggeredRun, ClientError> {
+        let request = TriggerRunRequest { request_id: Some(request_id), params };
+        self.post(path(Operation::TriggerSchedule, &[id]), &request).await.map_err(|error| {
+            let is_old = matches!(&error, ClientError::Refused(it) if it.detail.contains("unknown field `params`"));
+            if is_old { error.or_old_queen(StatusCode::BAD_REQUEST.as_u16()) } else { or_unknown_route(error) }
+        })
     }
 
     /// Queues a run for each past scheduled time in the requested range that has no graph.

@@ -1,13 +1,14 @@
 //! Keeps the commands and functions of earlier releases working.
 //!
-//! Format versions 1 and 2 have three commands that define a tool. They define a schedule without a bundle, cancel and
-//! resume a graph without a choice, retry one from a single node, end a drill without results, and mark a permanent failure by a prefix in its
-//! message. These forms are upgraded when they are applied. A current command is stored in the oldest form that can
-//! express it.
+//! Format versions 1 and 2 have three commands that define a tool. They define a schedule without a bundle, trigger it
+//! without parameters, cancel and resume a graph without a choice, retry one from a single node, end a drill without
+//! results, and mark a permanent failure by a prefix in its message. These forms are upgraded when they are applied. A
+//! current command is stored in the oldest form that can express it.
 
 #![expect(deprecated, reason = "this module converts the deprecated commands")]
 
 use std::borrow::Cow;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use antfarm_model::{
@@ -62,6 +63,11 @@ impl Command {
                 Self::Schedule(ScheduleCommand::Define { definition: Arc::clone(definition), bundle: None })
             }
             &Self::RetryGraph(retry) => retry.into(),
+            Self::Schedule(ScheduleCommand::Trigger { id, request }) => Self::Schedule(ScheduleCommand::TriggerRun {
+                id: id.clone(),
+                request: *request,
+                params: BTreeMap::new(),
+            }),
             &Self::CancelGraph { graph } => Self::Cancel { graph, cleanup: None },
             &Self::ResumeGraph { graph } => Self::Resume { graph, deadlines: None },
             &Self::Drill(DrillCommand::End { id, outcome }) => {
@@ -95,6 +101,9 @@ impl Command {
             Self::Retry(retry) if retry.revision.is_none() && retry.from.len() <= 1 => {
                 let RetryCommand { graph, run, ref from, repeat_irrevocable, revision: _ } = **retry;
                 Self::RetryGraph(Retry { graph, run, from: from.first().copied(), repeat_irrevocable })
+            }
+            Self::Schedule(ScheduleCommand::TriggerRun { id, request, params }) if params.is_empty() => {
+                Self::Schedule(ScheduleCommand::Trigger { id: id.clone(), request: *request })
             }
             &Self::Cancel { graph, cleanup: None } => Self::CancelGraph { graph },
             &Self::Resume { graph, deadlines: None } => Self::ResumeGraph { graph },

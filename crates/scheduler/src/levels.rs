@@ -80,6 +80,8 @@ pub enum Rule {
     Revisions,
     /// Failed and expired graphs have a retention of their own.
     FailedRetention,
+    /// A schedule's triggered run may have parameters of its own.
+    TriggerParams,
 }
 
 impl Rule {
@@ -119,6 +121,7 @@ impl Rule {
             | Self::RetryGuards
             | Self::Revisions
             | Self::FailedRetention
+            | Self::TriggerParams
             | Self::AnySucceeded => FeatureLevel::V4,
         }
     }

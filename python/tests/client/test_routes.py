@@ -167,6 +167,18 @@ def test_a_directory_can_be_the_whole_bundle(client, tmp_path):
         client.put_bundle({"a": "text or a path?"})
 
 
+def test_a_trigger_sets_parameters_for_its_run(client, name):
+    node = {"tool": "echo", "args": [{"$param": "region"}, {"$param": "days"}]}
+    graph = {"params": {"region": "eu", "days": []}, "nodes": {"a": node}}
+    client.apply_schedule(name, {"cron": "0 0 29 2 *", "graph": graph})
+    run = client.trigger_schedule(name, params={"region": "us", "days": [1, 2]})["graph"]
+    client.wait(run)
+    assert client.result(run, "a") == ["us", [1, 2]]
+    with pytest.raises(errors.ApiError, match="no parameter is named"):
+        client.trigger_schedule(name, params={"regoin": "us"})
+    client.delete_schedule(name)
+
+
 def test_a_schedule_runs_with_its_files(client, name):
     graph = {"files": ["n"], "nodes": {"a": {"run": "cat n", "output": "json"}}}
     assert client.apply_schedule(name, {"cron": "0 0 29 2 *", "graph": graph}, files={"n": b"7"})["created"]

@@ -60,3 +60,51 @@ fn the_schedule_commands_apply_run_backfill_and_delete_a_schedule() {
     assert_eq!(run_json(&["delete", "s"]), json!({"deleted": "s"}));
     assert!(cluster.antfarm(&["schedule", "show", "s"]).exits(4).stderr.contains("there is no schedule s"));
 }
+
+#[test]
+fn a_triggers_parameters_reach_only_its_run_through_a_leader_kill_and_a_redefinition() {
+    let cluster = Cluster::start();
+    let apply = |overlap: &str, params: &str, node: &str| {
+        let graph = format!("{{params: {{{params}}}, nodes: {{a: {node}}}}}");
+        let file = format!("{{id: s, cron: '0 0 29 2 *', overlap: {overlap}, graph: {graph}}}");
+        let file = cluster.scratch().write("schedule.yaml", &file);
+        let _ = cluster.antfarm(&["schedule", "apply", &file.to_string_lossy()]).exits(0);
+    };
+    let trigger = |arguments: &[&str]| cluster.antfarm(&[&["schedule", "trigger", "s"], arguments].concat());
+    let start = |arguments: &[&str]| trigger(arguments).exits(0).stdout.trim().to_owned();
+    let show = || cluster.antfarm(&["schedule", "show", "s", "--json"]).exits(0).json();
+
+    // The first run never ends, so the others stay queued.
+    apply("queue", "region: eu, n: 1, old: x", "{approval: {prompt: Go}}");
+    start(&[]);
+    let large = format!("region={}", "x".repeat(9_000));
+    for (param, expected) in [
+        ("regoin=us", "no parameter is named"),
+        ("n=many", "params.n"),
+        ("scheduled_date=2020-01-01", "each run sets it"),
+        (large.as_str(), "at most 8192"),
+    ] {
+        let error = trigger(&["--param", param]).exits(4).stderr;
+        assert!(error.contains(expected), "{error}");
+    }
+    let with_values = ["--param", "region=us", "--param", "n=2", "--request-id", "7"];
+    let outdated = ["--param", "old=y", "--request-id", "8"];
+    let (own, plain) = (start(&with_values), start(&[]));
+    start(&outdated);
+
+    let leader = cluster.leader();
+    leader.kill();
+    cluster.leader_other_than(leader);
+    assert_eq!((start(&with_values), &show()["queued"]), (own.clone(), &json!(3)));
+    apply("allow", "region: asia, n: 1", "{tool: echo, args: ['{{ region }}', {$param: n}]}");
+    wait_until("the queue to empty", SHORT_TIMEOUT, || {
+        ensure!(show()["totals"] == json!({"started": 3, "skipped": 0, "refused": 1}), "{}", show());
+        Ok(())
+    });
+    for (graph, expected) in [(own, json!(["us", 2])), (plain, json!(["asia", 1]))] {
+        cluster.wait_for_success(&graph, GRAPH_TIMEOUT);
+        assert_eq!(cluster.antfarm(&["graph", "results", &graph, "a"]).exits(0).json(), expected);
+    }
+    let error = trigger(&outdated).exits(4).stderr;
+    assert!(error.contains("was refused") && error.contains("no parameter is named"), "{error}");
+}

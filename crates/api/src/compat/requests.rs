@@ -30,3 +30,14 @@ pub struct EndDrillRequest {
     /// `passed`, `failed` or `aborted`.
     pub state: DrillState,
 }
+
+/// A [`TriggerRunRequest`](crate::requests::TriggerRunRequest) without `params`.
+#[cfg(not(test))]
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+#[deprecated(since = "0.3.0", note = "use `TriggerRunRequest`")]
+pub struct TriggerRequest {
+    /// A deduplication id that the client chooses. Requests with the same id start only one run.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub request_id: Option<u64>,
+}

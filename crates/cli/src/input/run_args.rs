@@ -28,8 +28,8 @@ pub(crate) struct RunArgs {
 }
 
 impl ParamArgs {
-    /// The options for reading `file`, whose extension gives the format.
-    pub(crate) fn options(&self, file: &Path) -> anyhow::Result<ReadOptions> {
+    /// The values by name.
+    pub(crate) fn values(&self) -> anyhow::Result<BTreeMap<String, String>> {
         let mut params = BTreeMap::new();
         for (name, value) in &self.params {
             if params.insert(name.clone(), value.clone()).is_some() {
@@ -38,9 +38,14 @@ impl ParamArgs {
                 )));
             }
         }
+        Ok(params)
+    }
+
+    /// The options for reading `file`, whose extension gives the format.
+    pub(crate) fn options(&self, file: &Path) -> anyhow::Result<ReadOptions> {
         let extension = file.extension().and_then(|extension| extension.to_str());
         let mut options = ReadOptions::new(extension.map_or(Format::Detect, Format::of_extension));
-        options.params = params;
+        options.params = self.values()?;
         Ok(options)
     }
 }

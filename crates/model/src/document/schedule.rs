@@ -1,6 +1,7 @@
 //! Builds the graph that one run of a schedule submits.
 
 use std::borrow::Cow;
+use std::collections::BTreeMap;
 
 use super::conditions::Conditions;
 use super::errors::Errors;
@@ -34,6 +35,22 @@ impl Schedule {
         }
         reading.tags.refuse_in_conditions(&reading.tree, &mut reading.errors);
         compile_run(self, id, reading.tree, time, limits, reading.errors)
+    }
+
+    /// The schedule as one run sees it: with `params` in place of its own values. [`Self::run_graph`] checks their names
+    /// and types.
+    #[doc(hidden)]
+    pub fn with_params(&self, params: &BTreeMap<String, String>, limits: &Limits) -> Result<Self, Vec<Fault>> {
+        let refuse = |message| Err(vec![Fault { path: "params".to_owned(), position: None, message }]);
+        if let Some(name) = Self::TIME_PARAMS.into_iter().find(|name| params.contains_key(*name)) {
+            return refuse(format!("cannot set {name}, because each run sets it"));
+        }
+        let mut changed = self.clone();
+        changed.params.extend(params.clone());
+        if changed.params != self.params && changed.declared_files(limits)? != self.declared_files(limits)? {
+            return refuse("cannot change the graph's `files`, because a schedule's files are packed once".to_owned());
+        }
+        Ok(changed)
     }
 
     /// The patterns of the graph's `files`, with the schedule's parameters substituted.

@@ -9,8 +9,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use antfarm_calendar::Calendar;
-use antfarm_model::{ContentDigest, Limits, Schedule, ScheduledTime, WallTime};
-use antfarm_scheduler::{Command, Event, GraphSource, PendingSchedule, Run, RunKind, ScheduleCommand, State};
+use antfarm_model::{ContentDigest, Fault, Limits, Schedule, ScheduledTime, WallTime};
+use antfarm_scheduler::{
+    Command, Event, GraphSource, PendingSchedule, Run, RunKind, ScheduleCommand, ScheduleRecord, State,
+};
 use tokio::sync::Notify;
 use tokio::time::sleep;
 
@@ -65,7 +67,7 @@ pub(crate) fn build_graph(
         RunKind::Manual => schedule.manual_run_id(time.at),
     };
     let graph = schedule.run_graph(id, time, limits);
-    let mut graph = graph.map_err(|errors| errors.iter().map(ToString::to_string).collect::<Vec<_>>().join("; "))?;
+    let mut graph = graph.map_err(|errors| describe(&errors))?;
     graph.bundle = bundle;
     let (bytes, limit) = (GraphSource::encode_graph(&graph), limits.entry_bytes as usize / 2);
     if bytes.len() > limit {
@@ -77,6 +79,22 @@ pub(crate) fn build_graph(
     }
     let demand = Demand::of_graph(&graph, bytes.len());
     Ok((bytes, demand))
+}
+
+/// Like [`build_graph`], with the values that the run's trigger gave. The schedule may have changed since.
+fn build_queued(
+    record: &ScheduleRecord,
+    run: Run,
+    time: ScheduledTime,
+    limits: &Limits,
+) -> Result<(Vec<u8>, Demand), String> {
+    let changed = record.params_of(run).map(|params| record.definition().with_params(params, limits));
+    let changed = changed.transpose().map_err(|errors| describe(&errors))?;
+    build_graph(changed.as_ref().unwrap_or(record.definition()), record.bundle(), run.kind, time, limits)
+}
+
+fn describe(errors: &[Fault]) -> String {
+    errors.iter().map(ToString::to_string).collect::<Vec<_>>().join("; ")
 }
 
 async fn run(context: Context, changed: Arc<Notify>) {
@@ -139,8 +157,7 @@ fn plan(pending: &[PendingSchedule], now: WallTime, limits: &Limits, capacity: &
     let plans: Vec<_> = pending.iter().map(|pending| (pending, plan_times(pending, now))).collect();
     let advances = plans.iter().filter_map(|(_, (command, _))| Some((command.clone()?, None)));
     let starts = plans.iter().flat_map(|(pending, (_, runs))| {
-        let (definition, bundle) = (pending.record().definition(), pending.record().bundle());
-        runs.iter().map(move |&(run, time)| match build_graph(definition, bundle, run.kind, time, limits) {
+        runs.iter().map(move |&(run, time)| match build_queued(pending.record(), run, time, limits) {
             Ok((graph, demand)) => match capacity.never_fits(demand.state_bytes) {
                 None => (pending.start(run, Ok(graph.into())), Some(demand)),
                 Some(cause) => (pending.start(run, Err(Arc::from(cause))), None),

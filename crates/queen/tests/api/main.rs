@@ -46,6 +46,7 @@ mod sub_graphs;
 mod submissions;
 mod tokens;
 mod tools;
+mod trigger_params;
 mod upgrades;
 mod views;
 mod wall_time;

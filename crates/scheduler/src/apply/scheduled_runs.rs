@@ -1,5 +1,6 @@
 //! `Schedule`: defines schedules, queues their runs and submits their graphs.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use antfarm_model::{ContentDigest, GraphNo, LogIndex, Name, Schedule, WallTime};
@@ -18,12 +19,12 @@ impl Step<'_> {
     pub(super) fn schedule_command(&mut self, command: &ScheduleCommand) -> Answer {
         match command {
             #[expect(deprecated, reason = "released commands stay valid")]
-            ScheduleCommand::Put(_) => unreachable!("upgraded to `Define`"),
+            ScheduleCommand::Put(_) | ScheduleCommand::Trigger { .. } => unreachable!("upgraded to its current form"),
             ScheduleCommand::Define { definition, bundle } => self.put_schedule(definition, *bundle),
             ScheduleCommand::Delete(id) => self.delete_schedule(id),
             ScheduleCommand::Pause(id) => self.pause_schedule(id),
             ScheduleCommand::Resume(id) => self.resume_schedule(id),
-            ScheduleCommand::Trigger { id, request } => self.trigger(id, *request),
+            ScheduleCommand::TriggerRun { id, request, params } => self.trigger(id, *request, params),
             ScheduleCommand::Backfill { id, version, times } => self.backfill(id, *version, times),
             ScheduleCommand::Advance(advance) => self.advance_schedule(advance),
             ScheduleCommand::Start { id, version, run, graph } => self.start_run(id, *version, *run, graph.as_ref()),
@@ -94,11 +95,12 @@ impl Step<'_> {
         Ok(Reply::Done)
     }
 
-    fn trigger(&mut self, id: &Name, request: u64) -> Answer {
+    fn trigger(&mut self, id: &Name, request: u64, params: &BTreeMap<String, String>) -> Answer {
         let record = self.known_schedule(id)?;
-        if let Some(&(_, time)) = record.triggers.iter().find(|(known, _)| *known == request) {
-            return Ok(Reply::Triggered { run: Run { time, kind: RunKind::Manual }, new: false });
+        if let Some(run) = record.triggered_by(request) {
+            return Ok(Reply::Triggered { run, new: false });
         }
+        ScheduleCommand::check_params(params)?;
         let ahead = record.queued(RunKind::Manual);
         if ahead >= ScheduleRecord::MAX_TRIGGERS {
             return Err(Refusal::ScheduleQueueFull { kind: RunKind::Manual, limit: ScheduleRecord::MAX_TRIGGERS });
@@ -111,7 +113,7 @@ impl Step<'_> {
                 record.triggers.pop_front();
             }
             record.triggers.push_back((request, run.time));
-            record.queue.insert(ahead, Queued::alone(run));
+            record.queue.insert(ahead, Queued { params: params.clone(), ..Queued::alone(run) });
         });
         Ok(Reply::Triggered { run, new: true })
     }
@@ -129,7 +131,7 @@ impl Step<'_> {
         for (position, &time) in times.iter().enumerate() {
             if !record.has_run_for(time) && !self.state.is_taken(&record.definition.run_id(time)) {
                 let run = Run { time, kind: RunKind::Backfill };
-                new.push(times[..position].last().map_or(Queued::alone(run), |&after| Queued { run, after }));
+                new.push(times[..position].last().map_or(Queued::alone(run), |&after| Queued::after(run, after)));
             }
         }
         if record.queued(RunKind::Backfill) + new.len() > ScheduleRecord::MAX_BACKFILL {

@@ -60,7 +60,7 @@ impl Step<'_> {
             Command::Drain { forager } => of_forager("forager_drained", *forager),
             Command::Undrain { forager } => of_forager("forager_undrained", *forager),
             Command::DeleteTool { name } => Some(("tool_deleted", name.to_string())),
-            Command::Schedule(ScheduleCommand::Trigger { id, .. }) => Some(("schedule_triggered", id.to_string())),
+            Command::Schedule(ScheduleCommand::TriggerRun { id, .. }) => Some(("schedule_triggered", id.to_string())),
             Command::Schedule(ScheduleCommand::Backfill { id, .. }) => Some(("schedule_backfilled", id.to_string())),
             Command::Files(command) => match **command {
                 FilesCommand::PutBundle { digest, .. } => Some(("bundle_uploaded", digest.to_string())),

@@ -339,6 +339,14 @@ pub enum Refusal {
     /// The limit on a graph's revisions is reached.
     #[error("a graph has at most {0} revisions: submit the document under another id")]
     TooManyRevisions(u32),
+    /// The parameters of a triggered run exceed their size limit.
+    #[error("the parameters count as {bytes} bytes, but one run may have at most {limit}: put them in the schedule")]
+    ParamsTooLarge {
+        /// Their size, including a fixed amount for each.
+        bytes: usize,
+        /// The limit.
+        limit: usize,
+    },
 }
 
 fn abbreviated_list(first: &[Name], count: usize) -> String {

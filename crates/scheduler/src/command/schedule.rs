@@ -1,12 +1,13 @@
 //! The commands that change schedules.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use antfarm_model::{ContentDigest, LogIndex, Name, Schedule, WallTime};
 use serde::{Deserialize, Serialize};
 
-use super::Command;
-use crate::state::{Advance, Run, definition_bytes};
+use super::{Command, Refusal};
+use crate::state::{Advance, Run, ScheduleRecord, definition_bytes};
 
 /// A change to one schedule. The commands that clients send are safe to resend.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -20,7 +21,8 @@ pub enum ScheduleCommand {
     Pause(Name),
     /// Resumes a paused schedule. Runs that were due during the pause are recorded as skipped.
     Resume(Name),
-    /// Queues a manual run ahead of scheduled ones. The reply is [`Reply::Triggered`](crate::Reply::Triggered).
+    /// Queues a manual run without parameters of its own.
+    #[deprecated(since = "0.3.0", note = "use `TriggerRun`")]
     Trigger {
         /// The schedule.
         id: Name,
@@ -32,7 +34,7 @@ pub enum ScheduleCommand {
     Backfill {
         /// The schedule.
         id: Name,
-        /// The [`ScheduleRecord::version`](crate::ScheduleRecord::version) that the times were computed from.
+        /// The [`ScheduleRecord::version`] that the times were computed from.
         version: LogIndex,
         /// Consecutive scheduled times, in ascending order.
         times: Vec<WallTime>,
@@ -43,7 +45,7 @@ pub enum ScheduleCommand {
     Start {
         /// The schedule.
         id: Name,
-        /// The [`ScheduleRecord::version`](crate::ScheduleRecord::version) that the graph was built from.
+        /// The [`ScheduleRecord::version`] that the graph was built from.
         version: LogIndex,
         /// The run.
         run: Run,
@@ -58,6 +60,15 @@ pub enum ScheduleCommand {
         /// The stored bundle of its graphs, which is part of the definition. A bundle needs feature level 3.
         bundle: Option<ContentDigest>,
     },
+    /// Queues a manual run ahead of scheduled ones. The reply is [`Reply::Triggered`](crate::Reply::Triggered).
+    TriggerRun {
+        /// The schedule.
+        id: Name,
+        /// A random request id that the client chose. A resent request has the same id, and queues nothing.
+        request: u64,
+        /// Values that replace the schedule's own for this run. Any need feature level 4.
+        params: BTreeMap<String, String>,
+    },
 }
 
 #[expect(deprecated, reason = "released commands stay valid")]
@@ -70,10 +81,18 @@ impl ScheduleCommand {
             | Self::Pause(id)
             | Self::Resume(id)
             | Self::Trigger { id, .. }
+            | Self::TriggerRun { id, .. }
             | Self::Backfill { id, .. }
             | Self::Advance(Advance { id, .. })
             | Self::Start { id, .. } => id,
         }
+    }
+
+    /// Checks that a triggered run's parameters are within [`ScheduleRecord::MAX_PARAMS_BYTES`].
+    #[doc(hidden)]
+    pub fn check_params(params: &BTreeMap<String, String>) -> Result<(), Refusal> {
+        let (bytes, limit) = (ScheduleRecord::params_bytes(params), ScheduleRecord::MAX_PARAMS_BYTES);
+        if bytes <= limit { Ok(()) } else { Err(Refusal::ParamsTooLarge { bytes, limit }) }
     }
 
     /// An upper bound on the encoded size of the command's variable-length fields.
@@ -82,6 +101,7 @@ impl ScheduleCommand {
         let variable = match self {
             Self::Put(schedule) => definition_bytes(schedule),
             Self::Define { definition, bundle } => definition_bytes(definition) + size_of_val(bundle.as_slice()),
+            Self::TriggerRun { params, .. } => ScheduleRecord::params_bytes(params),
             Self::Backfill { times, .. } => times.len() * TIME_BYTES,
             Self::Advance(advance) => (advance.due.len() + 4 * advance.skipped.len()) * TIME_BYTES,
             Self::Start { graph, .. } => graph.as_ref().map_or_else(|cause| cause.len(), |bytes| bytes.len()),

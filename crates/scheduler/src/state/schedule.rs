@@ -12,11 +12,12 @@
 mod history;
 mod record;
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use antfarm_model::{Name, Schedule, Timing, WallTime};
 
-use crate::collections::{COUNTERS, SharedMap, allocated, of_text};
+use crate::collections::{COUNTERS, SharedMap, allocated, of_map, of_text};
 pub use history::{Advance, Run, RunKind, RunOutcome, RunRecord, RunTotals, ScheduleEvent, SkipReason, Times};
 pub use record::ScheduleRecord;
 pub(crate) use record::{Next, Pause, Queued};
@@ -45,6 +46,12 @@ impl Schedules {
 }
 
 impl ScheduleRecord {
+    /// An upper bound on the size of parameters' names and values, encoded or in memory.
+    pub(crate) fn params_bytes(params: &BTreeMap<String, String>) -> usize {
+        const PARAM_BYTES: usize = 64;
+        params.iter().map(|(name, value)| PARAM_BYTES + name.len() + value.len()).sum()
+    }
+
     fn bytes(&self) -> usize {
         let definition = allocated(COUNTERS + size_of::<Schedule>()) + definition_bytes(&self.definition);
         let texts = self.history.iter().map(|record| match &record.outcome {
@@ -52,7 +59,9 @@ impl ScheduleRecord {
             RunOutcome::Failed(cause) => of_text(cause),
             RunOutcome::Skipped(_) => 0,
         });
+        let params = self.queue.iter().map(|queued| &queued.params).filter(|params| !params.is_empty());
         allocated(COUNTERS + size_of::<Self>())
+            + params.map(|params| of_map(params) + Self::params_bytes(params)).sum::<usize>()
             + definition
             + texts.sum::<usize>()
             + allocated(self.history.capacity() * size_of::<RunRecord>())
@@ -65,6 +74,7 @@ impl ScheduleRecord {
             && self.queued(RunKind::Scheduled) <= Self::MAX_QUEUED
             && self.queued(RunKind::Backfill) <= Self::MAX_BACKFILL
             && self.queued(RunKind::Manual).max(self.triggers.len()) <= Self::MAX_TRIGGERS
+            && self.queue.iter().all(|queued| Self::params_bytes(&queued.params) <= Self::MAX_PARAMS_BYTES)
             && self.history.len() <= Self::MAX_HISTORY
             && self.covered.len() <= Self::MAX_COVERED
     }
@@ -72,11 +82,9 @@ impl ScheduleRecord {
 
 /// An upper bound on the size of a definition's variable-length fields, encoded or in memory.
 pub(crate) fn definition_bytes(schedule: &Schedule) -> usize {
-    const PARAM_BYTES: usize = 64;
     let cron = match &schedule.timing {
         Timing::Cron(expression) => expression.len(),
         Timing::Every(_) => 0,
     };
-    let params: usize = schedule.params.iter().map(|(name, value)| PARAM_BYTES + name.len() + value.len()).sum();
-    cron + schedule.timezone.len() + schedule.graph.len() + params
+    cron + schedule.timezone.len() + schedule.graph.len() + ScheduleRecord::params_bytes(&schedule.params)
 }

@@ -8,10 +8,10 @@ use antfarm_model::{
 };
 use antfarm_scheduler::{
     ArchiveCommand, AttemptOutcome, BackupCommand, Command, DrillCommand, DrillOutcome, Entry, FailureKind, GraphState,
-    LeaseCommand, LimitedTool, PassedDeadlines, RestoreCommand, Tool,
+    LeaseCommand, LimitedTool, PassedDeadlines, RestoreCommand, ScheduleCommand, Tool,
 };
 
-use crate::cluster::{Cluster, manifest};
+use crate::cluster::{Cluster, manifest, name};
 
 fn entry(command: &Command) -> Entry {
     Entry { epoch: Epoch(1), wall: WallTime(2), elapsed: Elapsed(3), commands: vec![command.clone()] }
@@ -45,6 +45,13 @@ fn a_tool_definition_is_stored_in_the_oldest_format_that_can_express_it() {
         cluster.apply(vec![Command::RaiseFeatureLevel { level: FeatureLevel::V2 }, released]);
         assert_eq!((cluster.state.tool_grace("t"), cluster.state.tool_limits("t")), (disconnect_grace, limits));
     }
+}
+
+#[test]
+fn a_trigger_without_parameters_is_stored_in_its_released_form() {
+    let current = ScheduleCommand::TriggerRun { id: name("s"), request: 7, params: [].into() };
+    let released = ScheduleCommand::Trigger { id: name("s"), request: 7 };
+    assert_stored_alike(&Command::Schedule(released), &Command::Schedule(current));
 }
 
 #[test]

@@ -326,7 +326,9 @@ fn after_a_restore_graphs_with_max_parallel_or_overlap_limits_wait_for_old_lease
     restore(&mut cluster);
     cluster.forager("p", 4, &["pure"]);
     cluster.apply_one(Command::Resume { graph: FIRST, deadlines: None }).expect("it is paused");
-    cluster.apply_one(Command::Schedule(ScheduleCommand::Trigger { id: name("s"), request: 1 })).expect("it exists");
+    cluster
+        .apply_one(Command::Schedule(ScheduleCommand::TriggerRun { id: name("s"), request: 1, params: [].into() }))
+        .expect("it exists");
     cluster.fire_after(0);
     cluster.submit(&format!("{{id: free, {nodes}}}")).expect("it is valid");
     assert_eq!(cluster.work_after(GRACE), ["free/b to p"]);

@@ -1,6 +1,6 @@
 //! Runs of a schedule obey its overlap policy, and triggers and backfills can be resent.
 
-use antfarm_model::{CatchUp, GraphNo, Overlap, Schedule, Span, WallTime};
+use antfarm_model::{CatchUp, FeatureLevel, GraphNo, Limits, Overlap, Schedule, Span, WallTime};
 use antfarm_scheduler::{Command, InFlight, Refusal, Reply, Retry, RunKind, ScheduleCommand, ScheduleRecord, foresee};
 
 use crate::cluster::{Cluster, name, submission};
@@ -10,6 +10,11 @@ const FIRST: GraphNo = GraphNo(1);
 
 fn cluster(overlap: Overlap) -> Cluster {
     Cluster::with_schedule(every(10, overlap, CatchUp::All))
+}
+
+fn trigger(request: u64, params: &[(&str, &str)]) -> Command {
+    let params = params.iter().map(|&(name, value)| (name.to_owned(), value.to_owned())).collect();
+    Command::Schedule(ScheduleCommand::TriggerRun { id: name("s"), request, params })
 }
 
 impl Cluster {
@@ -110,7 +115,7 @@ fn a_run_whose_graph_is_refused_is_recorded_with_the_cause_and_the_schedule_cont
 
 #[test]
 fn a_manual_trigger_is_deduplicated_runs_before_queued_runs_and_works_while_the_schedule_is_paused() {
-    let trigger = |request| Command::Schedule(ScheduleCommand::Trigger { id: name("s"), request });
+    let trigger = |request| trigger(request, &[]);
     let mut cluster = cluster(Overlap::Queue);
     cluster.fire_after(20);
     let answers = cluster.apply(vec![trigger(1), trigger(2), trigger(1)]);
@@ -124,6 +129,44 @@ fn a_manual_trigger_is_deduplicated_runs_before_queued_runs_and_works_while_the_
         cluster.outcomes(),
         "10 succeeded, 20 manual succeeded, 20 manual succeeded, 20 succeeded, 20 manual running"
     );
+}
+
+#[test]
+fn a_triggers_parameters_stay_with_its_run_through_restarts_and_a_new_timing() {
+    let mut cluster = cluster(Overlap::Queue);
+    cluster.apply(vec![Command::RaiseFeatureLevel { level: FeatureLevel::V4 }]);
+    cluster.fire_after(10);
+    cluster.apply(vec![trigger(1, &[("p", "first")]), trigger(2, &[]), trigger(1, &[("p", "resent")])]);
+    cluster.apply_one(put(every(20, Overlap::Queue, CatchUp::All))).expect("it is valid");
+    cluster.fire_after(10);
+    let params = |cluster: &Cluster| {
+        let record = cluster.schedule();
+        record.queue().map(|run| record.params_of(run).map_or("-", |it| &it["p"])).collect::<Vec<_>>().join(" ")
+    };
+    assert_eq!(params(&cluster), "first - -");
+    cluster.finish_runs();
+    assert_eq!(params(&cluster), "- -");
+}
+
+#[test]
+fn a_triggers_parameters_cannot_change_the_files_that_were_packed() {
+    let graph = r#"{"params":{"dir":"a","p":""},"files":["{{ dir }}/x"],"nodes":{"a":{"tool":"noop"}}}"#.into();
+    let schedule = Schedule { graph, ..every(10, Overlap::Queue, CatchUp::All) };
+    let accepts = |(name, value): (&str, &str)| {
+        schedule.with_params(&[(name.to_owned(), value.to_owned())].into(), &Limits::default()).is_ok()
+    };
+    assert_eq!([("p", "b"), ("dir", "a"), ("dir", "b")].map(accepts), [true, true, false]);
+}
+
+#[test]
+fn a_triggers_parameters_need_feature_level_4_and_have_a_size_limit() {
+    let (mut cluster, limit) = (cluster(Overlap::Queue), ScheduleRecord::MAX_PARAMS_BYTES);
+    let of_size = |bytes: usize| trigger(1, &[("p", &"x".repeat(bytes - 65))]);
+    let too_early = Refusal::UpgradeRequired { needed: FeatureLevel::V4, current: FeatureLevel::V2 };
+    assert_eq!(cluster.apply_one(of_size(limit)), Err(too_early));
+    cluster.apply(vec![Command::RaiseFeatureLevel { level: FeatureLevel::V4 }]);
+    assert_eq!(cluster.apply_one(of_size(limit + 1)), Err(Refusal::ParamsTooLarge { bytes: limit + 1, limit }));
+    assert!(matches!(cluster.apply_one(of_size(limit)), Ok(Reply::Triggered { new: true, .. })));
 }
 
 #[test]

@@ -247,6 +247,7 @@ fn a_schedule_paused_by_an_operator_is_not_marked_as_paused_by_a_restore() {
 }
 
 #[test]
+#[expect(deprecated, reason = "the log returns the released commands")]
 fn schedule_commands_and_records_encode_to_their_golden_bytes() {
     let mut schedule = every(10, Overlap::Queue, CatchUp::Latest);
     schedule.graph = r#"{"params":{"p":""},"nodes":{"a":{"tool":"noop"}}}"#.into();

@@ -1,5 +1,6 @@
 """Requests about schedules."""
 
+import json
 import secrets
 from collections.abc import Iterator, Mapping
 from datetime import date
@@ -34,9 +35,13 @@ class Schedules(Bundles):
         """Resumes a schedule from its next scheduled time."""
         return self._call(views.Schedule, route("POST /v1/schedules/{id}/resume", schedule))
 
-    def trigger_schedule(self, schedule: str, *, key: str | None = None) -> views.TriggeredRun:
-        """Runs a schedule's graph now. Calls with the same idempotency `key` start one run."""
-        body = {"request_id": secrets.randbits(63)} if key is None else {}
+    def trigger_schedule(
+        self, schedule: str, *, params: Mapping[str, object] | None = None, key: str | None = None
+    ) -> views.TriggeredRun:
+        """Runs a schedule's graph now, with `params` for this run only. Calls with the same `key` start one run."""
+        body: dict[str, object] = {"request_id": secrets.randbits(63)} if key is None else {}
+        if params:
+            body["params"] = {name: v if isinstance(v, str) else json.dumps(v) for name, v in params.items()}
         return self._call(views.TriggeredRun, route("POST /v1/schedules/{id}/trigger", schedule, body=body, key=key))
 
     def backfill_schedule(

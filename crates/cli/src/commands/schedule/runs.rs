@@ -6,13 +6,15 @@ use clap::Args;
 
 use crate::console::Console;
 use crate::exit::Stop;
+use crate::input::run_args::ParamArgs;
 use crate::output::words;
 use crate::table;
 
 /// Run a schedule's graph now
 ///
 /// Prints the id of the graph. This works while the schedule is paused. Unless `overlap`
-/// is `allow`, the run waits for the schedule's unfinished graphs.
+/// is `allow`, the run waits for the schedule's unfinished graphs. Each --param applies to
+/// this run only.
 #[derive(Debug, Args)]
 #[command(after_long_help = include_str!("../../help/schedule-trigger.txt"))]
 pub(super) struct Trigger {
@@ -21,6 +23,8 @@ pub(super) struct Trigger {
     /// Repeating the command with the same number starts no second run [default: random]
     #[arg(long, value_name = "N")]
     request_id: Option<u64>,
+    #[command(flatten)]
+    params: ParamArgs,
 }
 
 /// Run the past times of a schedule
@@ -46,7 +50,9 @@ pub(super) struct Backfill {
 impl Trigger {
     pub(super) async fn run(&self, client: &Client, console: &Console) -> anyhow::Result<()> {
         let request_id = self.request_id.unwrap_or_else(rand::random);
-        let triggered = match client.trigger_schedule(&self.id, request_id).await {
+        let params = self.params.values()?;
+        let has_params = !params.is_empty();
+        let triggered = match client.trigger_schedule_with(&self.id, request_id, params).await {
             Err(error @ ClientError::OutcomeUnknown(_)) => {
                 return Err(Stop::unknown(format!("{error}\n  to avoid a second run, add --request-id {request_id}")));
             }
@@ -58,6 +64,9 @@ impl Trigger {
             return Err(Stop::refused(format!("the run of {} was {}: {reason}", self.id, run.state)));
         };
         console.result(&triggered, || format!("{graph}\n"))?;
+        if has_params && !triggered.new && self.request_id.is_some() {
+            console.info("an earlier request with this --request-id made the run, which keeps that request's values");
+        }
         if run.state == "queued" {
             console.info(&format!("the run is queued and has no graph yet; see `antfarm schedule show {}`", self.id));
         } else {

@@ -21,9 +21,11 @@ impl From<Refusal> for Problem {
                 let error = |name| Fault { path: "nodes".into(), position: None, message: message(name) };
                 Self::invalid(names.into_iter().map(error).collect())
             }
-            Refusal::BadGraph(_) | Refusal::UnsoundGraph(_) | Refusal::ResultTooLarge | Refusal::InvalidRunTimes => {
-                Self::new(Kind::Invalid, detail)
-            }
+            Refusal::BadGraph(_)
+            | Refusal::UnsoundGraph(_)
+            | Refusal::ResultTooLarge
+            | Refusal::ParamsTooLarge { .. }
+            | Refusal::InvalidRunTimes => Self::new(Kind::Invalid, detail),
             Refusal::UnknownGraph
             | Refusal::UnknownTool(_)
             | Refusal::UnknownForager

@@ -1,6 +1,6 @@
 //! The stored state of one schedule, and the transitions that need no other state.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
 use antfarm_model::{ContentDigest, GraphNo, LogIndex, Overlap, Schedule, Span, WallTime};
@@ -57,11 +57,13 @@ pub(crate) enum Next {
 }
 
 /// A queued run, whose graph is not submitted yet.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Queued {
     pub(crate) run: Run,
     /// The start of the interval that this run covers: no scheduled time lies between `after` and the run's time.
     pub(crate) after: WallTime,
+    /// The values that a trigger gave for this run.
+    pub(crate) params: BTreeMap<String, String>,
 }
 
 impl ScheduleRecord {
@@ -77,6 +79,9 @@ impl ScheduleRecord {
 
     /// Maximum number of queued manual runs, and of trigger requests stored for deduplication.
     pub const MAX_TRIGGERS: usize = 100;
+
+    /// Maximum size of a triggered run's parameters. Each counts with its name, its value and 64 bytes.
+    pub const MAX_PARAMS_BYTES: usize = 8 << 10;
 
     /// Maximum number of history entries.
     pub const MAX_HISTORY: usize = 50;
@@ -143,6 +148,18 @@ impl ScheduleRecord {
         self.queue.iter().map(|queued| queued.run)
     }
 
+    /// The values that replace the schedule's parameters for a queued run; `None` if there are none.
+    pub fn params_of(&self, run: Run) -> Option<&BTreeMap<String, String>> {
+        let queued = self.queue.iter().find(|queued| queued.run == run)?;
+        Some(&queued.params).filter(|params| !params.is_empty())
+    }
+
+    /// The run that one of the latest trigger requests has queued.
+    pub fn triggered_by(&self, request: u64) -> Option<Run> {
+        let &(_, time) = self.triggers.iter().find(|(known, _)| *known == request)?;
+        Some(Run { time, kind: RunKind::Manual })
+    }
+
     /// The latest outcomes, in the order in which they were recorded.
     pub fn history(&self) -> impl DoubleEndedIterator<Item = &RunRecord> + ExactSizeIterator {
         self.history.iter()
@@ -198,7 +215,7 @@ impl ScheduleRecord {
         }
         // Discard the covered intervals: the new timing may add scheduled times inside them.
         self.covered.clear();
-        self.queue.iter_mut().for_each(|queued| *queued = Queued::alone(queued.run));
+        self.queue.iter_mut().for_each(|queued| queued.after = Queued::alone(queued.run).after);
         if self.due_at().is_some_and(|due| due <= now) {
             self.former = Some((self.former.take().map_or(old, |(oldest, _)| oldest), now));
         } else {
@@ -231,7 +248,7 @@ impl ScheduleRecord {
                 // and cause the next scheduled runs to be skipped.
                 let ahead = self.queue().take_while(|queued| !skips || queued.kind != RunKind::Backfill).count();
                 self.queue
-                    .insert(ahead, if self.former.is_some() { Queued::alone(run) } else { Queued { run, after } });
+                    .insert(ahead, if self.former.is_some() { Queued::alone(run) } else { Queued::after(run, after) });
             }
         }
         self.next = advance.next.map_or(Next::Never, Next::At);
@@ -259,7 +276,7 @@ impl ScheduleRecord {
 
     /// Removes the first queued run and records its outcome.
     pub(crate) fn dequeue(&mut self, outcome: RunOutcome) -> Vec<RunRecord> {
-        let Some(Queued { run, after }) = self.queue.pop_front() else { return Vec::new() };
+        let Some(Queued { run, after, params: _ }) = self.queue.pop_front() else { return Vec::new() };
         if matches!(outcome, RunOutcome::Started { .. }) && run.kind != RunKind::Manual {
             self.cover(after, run.time);
         }
@@ -311,7 +328,12 @@ impl ScheduleRecord {
 impl Queued {
     /// A queued run whose preceding scheduled time is unknown.
     pub(crate) fn alone(run: Run) -> Self {
-        Self { run, after: WallTime(run.time.0.saturating_sub(1)) }
+        Self::after(run, WallTime(run.time.0.saturating_sub(1)))
+    }
+
+    /// A queued run that follows the scheduled time `after`.
+    pub(crate) fn after(run: Run, after: WallTime) -> Self {
+        Self { run, after, params: BTreeMap::new() }
     }
 }
 

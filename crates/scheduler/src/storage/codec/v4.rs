@@ -5,20 +5,22 @@ mod instance;
 mod node;
 mod retention;
 mod revision;
+mod schedule;
 
-use antfarm_model::{GivenParams, SecretNames};
+use antfarm_model::{GivenParams, Name, SecretNames};
 
 use super::frozen::{Frozen, frozen, stored_enum};
 use super::v1::values::{AttemptIdV1, InstanceIdV1};
 use super::v3::CommandV3;
-use crate::command::{Command, Entry, FlowCommand, LeaseCommand, ResourceCommand};
-use crate::storage::snapshot::{FilesRecord, FlowRecord, Record, WorkflowRecord};
+use crate::command::{Command, Entry, FlowCommand, LeaseCommand, ResourceCommand, ScheduleCommand};
+use crate::storage::snapshot::{FilesRecord, FlowRecord, Record, SchedulesRecord, WorkflowRecord};
 use forager::ForagerRecordV4;
 pub(super) use instance::InstanceV4;
 use instance::ObservedV4;
 pub(super) use node::NodeOptionsV4;
 use retention::{ArchiveCommandV4, ArchiveRootV4};
 use revision::{RetryCommandV4, RevisionV4};
+use schedule::{ParamsV4, ScheduleRecordV4};
 
 frozen! { struct EntryV4 for Entry { epoch: u64, wall: u64, elapsed: u64, commands: Vec<CommandV4> } }
 
@@ -30,6 +32,7 @@ stored_enum! {
         Resources(Box<ResourceCommandV4>),
         Retry(Box<RetryCommandV4>),
         Archive(Box<ArchiveCommandV4>),
+        TriggerRun { id: Name, request: u64, params: ParamsV4 },
     }
 }
 
@@ -40,6 +43,7 @@ impl Frozen<Command> for CommandV4 {
             || matches!(command, Command::Lease(LeaseCommand::SetSecrets { .. }) | Command::Retry(_))
             || matches!(command, Command::Resources(it) if ResourceCommandV4::fits(it))
             || matches!(command, Command::Archive(it) if ArchiveCommandV4::fits(it))
+            || matches!(command, Command::Schedule(ScheduleCommand::TriggerRun { .. }))
     }
 
     fn freeze(command: &Command) -> Self {
@@ -64,6 +68,9 @@ impl Frozen<Command> for CommandV4 {
         {
             return Self::Archive(Frozen::freeze(archive));
         }
+        if let Command::Schedule(ScheduleCommand::TriggerRun { id, request, params }) = command {
+            return Self::TriggerRun { id: id.clone(), request: *request, params: Frozen::freeze(params) };
+        }
         Self::V3(CommandV3::freeze(command))
     }
 
@@ -72,6 +79,9 @@ impl Frozen<Command> for CommandV4 {
             Self::V3(older) => older.thaw(),
             Self::Retry(retry) => Command::Retry(retry.thaw()),
             Self::Archive(archive) => Command::Archive(archive.thaw()),
+            Self::TriggerRun { id, request, params } => {
+                Command::Schedule(ScheduleCommand::TriggerRun { id, request, params: params.thaw() })
+            }
             Self::Flow(flow) => Command::Flow(flow.thaw()),
             Self::Resources(resources) => Command::Resources(resources.thaw()),
             Self::SetSecrets { forager, incarnation, secrets } => Command::Lease(LeaseCommand::SetSecrets {
@@ -107,6 +117,7 @@ stored_enum! {
         Params(GivenParams),
         Revision(Box<RevisionV4>),
         Archive(Box<ArchiveRootV4>),
+        Schedule(Box<ScheduleRecordV4>),
     }
 }
 
@@ -125,6 +136,7 @@ impl Frozen<Record> for RecordV4 {
                 instances.iter().all(InstanceV4::fits)
             }
             Record::Files(FilesRecord::Archive(root)) => ArchiveRootV4::fits(root),
+            Record::Schedules(SchedulesRecord::Schedule(record)) => ScheduleRecordV4::fits(record),
             _ => false,
         }
     }
@@ -143,6 +155,7 @@ impl Frozen<Record> for RecordV4 {
             Record::Workflow(WorkflowRecord::Params(params)) => Self::Params(params.clone()),
             Record::Workflow(WorkflowRecord::Revision(revision)) => Self::Revision(Frozen::freeze(revision)),
             Record::Files(FilesRecord::Archive(root)) => Self::Archive(Frozen::freeze(root)),
+            Record::Schedules(SchedulesRecord::Schedule(record)) => Self::Schedule(Frozen::freeze(record)),
             older => unreachable!("{older:?} is not a record of format version 4"),
         }
     }
@@ -154,6 +167,7 @@ impl Frozen<Record> for RecordV4 {
             Self::Params(params) => Record::Workflow(WorkflowRecord::Params(params)),
             Self::Revision(revision) => Record::Workflow(WorkflowRecord::Revision(revision.thaw())),
             Self::Archive(root) => Record::Files(FilesRecord::Archive(root.thaw())),
+            Self::Schedule(record) => Record::Schedules(SchedulesRecord::Schedule(record.thaw())),
             Self::Options(nodes) => FlowRecord::Options(nodes.thaw()).into(),
             Self::Instances(instances) => Record::Instances(instances.thaw()),
             Self::Expanded { node, instances } => {

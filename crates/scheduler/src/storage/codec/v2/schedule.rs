@@ -24,7 +24,7 @@ frozen! {
         Advance(advance: AdvanceV2),
         Start { id: Name, version: u64, run: RunV2, graph: Result<Arc<[u8]>, Arc<str>> },
     }
-    except ScheduleCommand::Define { .. }
+    except ScheduleCommand::Define { .. } | ScheduleCommand::TriggerRun { .. }
 }
 
 frozen! {
@@ -92,7 +92,7 @@ frozen! { enum PauseV2 for Pause { None, Requested, Restore } }
 frozen! { enum RunKindV2 for RunKind { Scheduled, Backfill, Manual } }
 frozen! { enum SkipReasonV2 for SkipReason { Overlap, QueueFull, Missed, Paused, Restored } }
 frozen! { struct RunV2 for Run { time: u64, kind: RunKindV2 } }
-frozen! { struct QueuedV2 for Queued { run: RunV2, after: u64 } }
+frozen! { struct QueuedV2 for Queued { run: RunV2, after: u64 } except params }
 frozen! { struct TimesV2 for Times { first: u64, last: u64, count: u64, is_exact: bool } }
 frozen! { struct RunRecordV2 for RunRecord { times: TimesV2, kind: RunKindV2, outcome: RunOutcomeV2 } }
 frozen! { struct RunTotalsV2 for RunTotals { started: u64, skipped: u64, failed: u64 } }

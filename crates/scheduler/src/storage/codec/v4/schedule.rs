@@ -1,0 +1,33 @@
+//! The stored form of a schedule whose queued runs have parameters.
+
+use std::sync::Arc;
+
+use crate::state::{Queued, ScheduleRecord};
+use crate::storage::codec::frozen::{Frozen, frozen};
+use crate::storage::codec::v2::schedule::{NextV2, PauseV2, RunRecordV2, RunTotalsV2, RunV2, ScheduleV2};
+
+pub(super) type ParamsV4 = Vec<(Arc<str>, Arc<str>)>;
+
+frozen! { struct QueuedV4 for Queued { run: RunV2, after: u64, params: ParamsV4 } }
+
+frozen! {
+    struct ScheduleRecordV4 for ScheduleRecord {
+        definition: Box<ScheduleV2>,
+        bundle: Option<[u8; 32]>,
+        revision: u64,
+        version: u64,
+        created_at: u64,
+        updated_at: u64,
+        pause: PauseV2,
+        cursor: u64,
+        next: NextV2,
+        former: Option<(Box<ScheduleV2>, u64)>,
+        resumed_at: Option<u64>,
+        queue: Vec<QueuedV4>,
+        history: Vec<RunRecordV2>,
+        totals: RunTotalsV2,
+        triggers: Vec<(u64, u64)>,
+        covered: Vec<(u64, u64)>,
+        digest: (),
+    }
+}

@@ -189,6 +189,33 @@ async fn during_an_outage_retention_waits_and_a_full_state_refuses_graphs_until_
 }
 
 #[tokio::test(start_paused = true)]
+async fn old_failed_graphs_give_way_before_the_state_is_full_unless_the_store_is_down() {
+    let (cluster, backend) = start(1, &[("limits.state_bytes", "1MiB"), ("retention.failed", "1h")]).await;
+    let add = async |id: usize| {
+        let node = format!("{{tool: echo, deadline: 1s, args: [{}]}}", "x".repeat(100_000));
+        let graph = format!("{{id: g{id}, nodes: {{a: {node}}}}}");
+        let submitted = refused(cluster.client().submit_graph(graph, "application/yaml").await);
+        sleep(Duration::from_secs(6)).await; // it expires, and outlives `retention.finished`
+        submitted.map(drop)
+    };
+    for id in 0..12 {
+        add(id).await.expect("older graphs make room");
+    }
+    assert_eq!(graph_count(&cluster).await, 7, "as many as fit into 75 % of the limit");
+    assert_eq!(metric(&cluster, 1, "antfarm_failed_graphs_released_total").await, Some(5));
+    assert!(cluster.queen(1).read(|state| state.graph_named("g4").is_none() && state.graph_named("g5").is_some()));
+
+    backend.set_available(false);
+    let mut next = 12;
+    while next < 20 && add(next).await.is_ok() {
+        next += 1;
+    }
+    assert_eq!(add(next).await.expect_err("nothing is removed without its copy").status, 507);
+    backend.set_available(true);
+    wait_for(async || add(next).await.ok()).await;
+}
+
+#[tokio::test(start_paused = true)]
 async fn one_misconfigured_leader_removes_nothing_but_a_majority_can_turn_the_archive_off() {
     let (mut cluster, _) = start(3, &[]).await;
     let turn_off = async |cluster: &mut Cluster, queen| {

@@ -77,6 +77,7 @@ impl Operation {
             | Self::ResumeSchedule
             | Self::TriggerSchedule
             | Self::BackfillSchedule
+            | Self::RerunSchedule
             | Self::PutBundle
             | Self::KeepBundle
             | Self::ApproveNode

@@ -154,6 +154,13 @@ impl Console {
         }
     }
 
+    /// Asks a question, and returns whether the next line of standard input says yes.
+    pub async fn confirm(&self, question: &str) -> bool {
+        self.notice(&format!("{question} [y/N]"));
+        let answer = tokio::task::spawn_blocking(|| std::io::stdin().lines().next()?.ok()).await;
+        matches!(answer.ok().flatten().map(|line| line.trim().to_lowercase()).as_deref(), Some("y" | "yes"))
+    }
+
     /// The minimum interval between progress updates.
     pub fn progress_every(&self) -> Duration {
         if self.0.is_terminal { TERMINAL_INTERVAL } else { PLAIN_INTERVAL }

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use antfarm_api::Operation;
-use antfarm_api::requests::{BackfillRequest, Page, TriggerRunRequest};
-use antfarm_api::views::{Backfilled, Schedule, ScheduleChange, ScheduleList, TriggeredRun};
+use antfarm_api::requests::{BackfillRequest, Page, RerunRequest, TriggerRunRequest};
+use antfarm_api::views::{Backfilled, Reruns, Schedule, ScheduleChange, ScheduleList, TriggeredRun};
 use antfarm_model::ContentDigest;
 use bytes::Bytes;
 use hyper::{Method, StatusCode};
@@ -70,6 +70,11 @@ impl Client {
     /// Queues a run for each past scheduled time in the requested range that has no graph.
     pub async fn backfill_schedule(&self, id: &str, request: &BackfillRequest) -> Result<Backfilled, ClientError> {
         self.post(path(Operation::BackfillSchedule, &[id]), request).await.map_err(or_unknown_route)
+    }
+
+    /// Continues a past run with the schedule's current definition, or with a dry run, lists the runs in a range.
+    pub async fn rerun_schedule(&self, id: &str, request: &RerunRequest) -> Result<Reruns, ClientError> {
+        self.post(path(Operation::RerunSchedule, &[id]), request).await.map_err(ClientError::or_unknown_route)
     }
 
     /// Deletes a schedule. Its graphs remain.

@@ -201,12 +201,9 @@ fn check_writable(path: &Path) -> anyhow::Result<()> {
 
 async fn confirm(plan: &Plan, console: &Console) -> anyhow::Result<()> {
     let warning = if plan.has_faults() { "Clients will see writes pause during each failover. " } else { "" };
-    console.notice(&format!("{warning}Run this plan? [y/N]"));
-    let answer = tokio::task::spawn_blocking(|| std::io::stdin().lines().next()).await?;
-    match answer.and_then(Result::ok).map(|line| line.trim().to_lowercase()).as_deref() {
-        Some("y" | "yes") => Ok(()),
-        Some(_) | None => {
-            Err(Stop::refused("the plan was not confirmed, and nothing was changed; --yes skips the question"))
-        }
+    if console.confirm(&format!("{warning}Run this plan?")).await {
+        Ok(())
+    } else {
+        Err(Stop::refused("the plan was not confirmed, and nothing was changed; --yes skips the question"))
     }
 }

@@ -2,7 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use antfarm_testkit::{Cluster, Finished, Scratch, binary};
+use antfarm_testkit::{Cluster, Finished, Scratch, binary, wait_until};
+use anyhow::ensure;
 use serde_json::{Value, json};
 
 use super::site::utf8;
@@ -151,4 +152,39 @@ fn a_failed_step_is_finished_by_hand_and_the_graph_continues() {
     cluster.wait_for_success("g", GRAPH_TIMEOUT);
     assert_eq!(get(&cluster, "/nodes/both/result"), json!([1, 2]));
     assert!(cluster.antfarm(&["node", "show", "g/a"]).exits(0).stdout.contains("ada decided succeed"));
+}
+
+#[test]
+fn failed_nights_continue_with_the_fixed_script_and_their_own_dates() {
+    let shared = Scratch::new();
+    let cluster = with_store(&shared, "", "allow_shell = true").start();
+    let (scratch, ledger) = (cluster.scratch(), cluster.scratch().path("steps"));
+    let apply = |script: &str| {
+        let step = |run: &str| format!(r#"{{run: '{run} >> {}', args: {{D: "{{{{ scheduled_date }}}}"}}"#, utf8(&ledger));
+        let nodes = format!("bill: {}, effects: irrevocable}}, report: {}, after: bill}}", step("echo bill $D"), step("sh report.sh"));
+        let text = format!("{{id: night, cron: 0 2 * * *, timezone: Europe/Paris, graph: {{files: report.sh, nodes: {{{nodes}}}}}}}");
+        scratch.write("report.sh", script);
+        let _ = cluster.antfarm(&["schedule", "apply", utf8(&scratch.write("night.yaml", &text))]).exits(0);
+        let _ = cluster.antfarm(&["schedule", "pause", "night"]).exits(0);
+    };
+    apply("[ $D = 2026-01-02 ] && echo report $D");
+    let range = ["--from", "2026-01-01", "--to", "2026-01-04"];
+    let _ = cluster.antfarm(&[&["schedule", "backfill", "night"][..], &range].concat()).exits(0);
+    wait_until("the last night to fail", GRAPH_TIMEOUT, || {
+        ensure!(cluster.graph("night-20260104T010000Z")?["state"] == "failed", "not yet");
+        Ok(())
+    });
+    let _ = cluster.antfarm(&["graph", "delete", "night-20260104T010000Z"]).exits(0);
+    apply("echo report $D");
+    restart_leader(&cluster);
+
+    let rerun = |options: &[&str]| run(&cluster, &[&["schedule", "rerun", "night"], options].concat());
+    assert!(rerun(&["--at", "2026-01-01", "--dry-run"]).exits(0).stdout.contains("1 to run, 1 kept"));
+    assert!(rerun(&["--at", "2025-12-31"]).exits(4).stderr.contains("backfill"));
+    let failed = [&["--failed", "--wait"][..], &range].concat();
+    assert!(rerun(&failed).exits(4).stderr.contains("all its nodes would run again"));
+    let _ = rerun(&[&failed[..], &["--repeat-all"]].concat()).exits(0);
+    assert_eq!(rerun(&failed).exits(0).stdout, "night has no failed run in that range\n");
+    let each = (1..=4).flat_map(|day| [("bill", 1 + day / 4), ("report", 1)].map(|(step, count)| (format!("{step} 2026-01-0{day}"), count)));
+    assert_eq!(steps(&cluster), json!(each.collect::<BTreeMap<_, _>>()));
 }

@@ -25,3 +25,21 @@ pub struct RunOptions {
     /// Who makes the revision, at most 1,024 bytes; by default the token's name.
     pub by: Option<String>,
 }
+
+/// Selects past runs of a schedule.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[serde(deny_unknown_fields)]
+#[non_exhaustive]
+pub struct RerunRequest {
+    /// The start of the range: a date or a time, in the schedule's time zone unless it has an offset.
+    pub from: String,
+    /// The end of the range; a date includes its whole day. Except for a dry run, the range must have one run.
+    pub to: String,
+    /// Allows starting from nothing if the run has been archived or removed.
+    #[serde(default)]
+    pub repeat_all: bool,
+    /// How the run's graph is continued.
+    #[serde(default)]
+    pub options: RunOptions,
+}

@@ -74,5 +74,33 @@ pub struct Revision {
     pub digest: String,
 }
 
+/// The past runs of a schedule in a range of times.
+#[derive(Debug, Clone, PartialEq, Default, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[non_exhaustive]
+pub struct Reruns {
+    /// The runs, oldest first. Times that have had no graph are left out.
+    pub runs: Vec<PastRun>,
+}
+
+/// The latest graph for one scheduled time.
+#[derive(Debug, Clone, PartialEq, Default, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[non_exhaustive]
+pub struct PastRun {
+    /// The scheduled time (RFC 3339).
+    pub time: String,
+    /// The graph's id.
+    pub graph: String,
+    /// The graph's state, `queued` before it starts, or `unknown` if it is gone without a record.
+    pub state: String,
+    /// The number of the graph's current run; omitted if the graph is queued, archived or removed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub run: Option<u32>,
+    /// The graph and its plan, if the range has only this run and it can be continued.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub retry: Option<super::GraphRetry>,
+}
+
 /// Each parameter of a graph with the text that was given for it, or null if it took its default.
 pub type ParamValues = BTreeMap<String, Option<String>>;

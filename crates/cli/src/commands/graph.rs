@@ -6,7 +6,7 @@ mod results;
 mod resume;
 pub(super) mod retry;
 mod show;
-pub(super) mod wait;
+mod wait;
 
 use clap::{Args, Subcommand};
 

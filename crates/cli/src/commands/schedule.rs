@@ -1,6 +1,7 @@
 //! `antfarm schedule`: graphs that the cluster submits at fixed times.
 
 mod apply;
+mod rerun;
 mod runs;
 mod show;
 
@@ -35,6 +36,7 @@ enum Command {
     Resume(Resume),
     Trigger(runs::Trigger),
     Backfill(runs::Backfill),
+    Rerun(rerun::Rerun),
     Delete(Delete),
 }
 
@@ -87,6 +89,7 @@ impl Schedule {
                 Command::Resume(resume) => resume.run(&client, console).await?,
                 Command::Trigger(trigger) => trigger.run(&client, console).await?,
                 Command::Backfill(backfill) => backfill.run(&client, console).await?,
+                Command::Rerun(rerun) => return rerun.run(&client, console).await,
                 Command::Delete(Delete { id }) => {
                     client.delete_schedule(id).await?;
                     console.result(&json!({"deleted": id}), || format!("{id} deleted\n"))?;

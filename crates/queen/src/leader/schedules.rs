@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use antfarm_calendar::Calendar;
-use antfarm_model::{ContentDigest, Fault, Limits, Schedule, ScheduledTime, WallTime};
+use antfarm_model::{ContentDigest, Fault, Limits, Name, Schedule, ScheduledTime, WallTime};
 use antfarm_scheduler::{
     Command, Event, GraphSource, PendingSchedule, Run, RunKind, ScheduleCommand, ScheduleRecord, State,
 };
@@ -66,6 +66,10 @@ pub(crate) fn build_graph(
         RunKind::Scheduled | RunKind::Backfill => schedule.run_id(time.at),
         RunKind::Manual => schedule.manual_run_id(time.at),
     };
+    encode_run(schedule, bundle, id, time, limits)
+}
+
+fn encode_run(schedule: &Schedule, bundle: Option<ContentDigest>, id: Name, time: ScheduledTime, limits: &Limits) -> Result<(Vec<u8>, Demand), String> {
     let graph = schedule.run_graph(id, time, limits);
     let mut graph = graph.map_err(|errors| describe(&errors))?;
     graph.bundle = bundle;
@@ -82,15 +86,15 @@ pub(crate) fn build_graph(
 }
 
 /// Like [`build_graph`], with the values that the run's trigger gave. The schedule may have changed since.
-fn build_queued(
-    record: &ScheduleRecord,
-    run: Run,
-    time: ScheduledTime,
-    limits: &Limits,
-) -> Result<(Vec<u8>, Demand), String> {
-    let changed = record.params_of(run).map(|params| record.definition().with_params(params, limits));
+fn build_queued(record: &ScheduleRecord, run: Run, time: ScheduledTime, limits: &Limits) -> Result<(Vec<u8>, Demand), String> {
+    let (mut params, id) = (record.params_of(run).cloned().unwrap_or_default(), run.graph_id(record.definition()));
+    // Only a rerun sets a time, which stands for all three of the time's parameters.
+    let repeated = params.remove(Schedule::TIME_PARAMS[0]).and_then(|time| time.parse().ok());
+    let localize = |at| Calendar::of(record.definition()).map(|it| it.localize(at)).map_err(|why| why.to_string());
+    let time = repeated.map(localize).transpose()?.unwrap_or(time);
+    let changed = (!params.is_empty()).then(|| record.definition().with_params(&params, limits));
     let changed = changed.transpose().map_err(|errors| describe(&errors))?;
-    build_graph(changed.as_ref().unwrap_or(record.definition()), record.bundle(), run.kind, time, limits)
+    encode_run(changed.as_ref().unwrap_or(record.definition()), record.bundle(), id, time, limits)
 }
 
 fn describe(errors: &[Fault]) -> String {

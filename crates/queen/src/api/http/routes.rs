@@ -146,6 +146,7 @@ fn handler(operation: Operation, ends: &tunnel::Ends) -> (Handler, Option<Leader
         Operation::PauseSchedule => (Handler::new(schedules::pause), current),
         Operation::ResumeSchedule => (Handler::new(schedules::resume), current),
         Operation::TriggerSchedule => (Handler::new(schedules::trigger), current),
+        Operation::RerunSchedule => (Handler::new(schedules::rerun), current),
         Operation::BackfillSchedule => (Handler::new(schedules::backfill), current),
         Operation::ListForagers => (Handler::new(foragers::list), current),
         Operation::ShowForager => (Handler::new(foragers::show), current),

@@ -1,5 +1,6 @@
 //! The routes that define, read, pause and delete schedules.
 
+mod rerun;
 mod runs;
 mod view;
 
@@ -16,6 +17,7 @@ use axum::extract::Path;
 use axum::http::{HeaderMap, StatusCode, header};
 use bytes::Bytes;
 
+pub(crate) use self::rerun::rerun;
 pub(crate) use self::runs::{backfill, trigger};
 use self::view::Snapshot;
 use crate::api::Api;

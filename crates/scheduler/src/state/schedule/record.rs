@@ -288,7 +288,8 @@ impl ScheduleRecord {
     }
 
     /// Whether a scheduled time is queued or is known to have had a graph.
-    pub(crate) fn has_run_for(&self, time: WallTime) -> bool {
+    #[doc(hidden)]
+    pub fn has_run_for(&self, time: WallTime) -> bool {
         self.covered.iter().any(|(after, last)| *after < time && time <= *last)
             || self.queue().any(|run| run.time == time && run.kind != RunKind::Manual)
     }

@@ -117,6 +117,13 @@ impl Api {
         }
     }
 
+    /// The state in which the latest archived graph with this id has ended.
+    pub(crate) async fn archived_state(&self, id: &str) -> Result<Option<String>, Problem> {
+        let Ok(archive) = self.archive(Series::Graphs) else { return Ok(None) };
+        let entry = self.read_archive(archive.find(id, None)).await?;
+        Ok(entry.as_ref().and_then(Entry::summary).map(|view: Graph| view.state))
+    }
+
     async fn locate_archived(&self, reference: &str) -> Result<Located, Problem> {
         let (id, number) = split_reference(reference);
         let (Ok(name), Ok(archive)) = (Name::new(id), self.archive(Series::Graphs)) else {

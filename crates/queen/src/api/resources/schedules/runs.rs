@@ -1,6 +1,7 @@
 //! The routes that request runs of a schedule: trigger and backfill.
 
 use std::collections::BTreeMap;
+use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use antfarm_api::requests::{BackfillRequest, NoQuery, TriggerRunRequest};
@@ -107,7 +108,7 @@ pub(crate) async fn backfill(
     let (id, request): (_, BackfillRequest) = (schedule_id(&id)?, json(&body)?);
     let (record, now, dry_run) = (api.schedule(&id)?.record, api.wall_time(), request.dry_run);
     let calendar = Calendar::of(record.definition()).map_err(|error| Problem::conflict(error.to_string()))?;
-    let times = api.shared.env.blocking(move || past_times(&calendar, &request, now)).await?;
+    let times = api.shared.env.blocking(move || past_times(&calendar, bounds(&calendar, &request.from, &request.to)?, now)).await?;
     let mut done = Backfilled { times: times.iter().map(|time| time.local_time()).collect(), queued: 0, existing: 0 };
     if !dry_run && !times.is_empty() {
         let times = times.iter().map(|time| time.at).collect();
@@ -120,13 +121,18 @@ pub(crate) async fn backfill(
     Ok(Json(done))
 }
 
-fn past_times(calendar: &Calendar, request: &BackfillRequest, now: WallTime) -> Result<Vec<ScheduledTime>, Problem> {
-    const MAX_TIMES: usize = ScheduleRecord::MAX_BACKFILL;
-    let from = calendar.start_of(&request.from).map_err(|why| Problem::bad_request(format!("from: {why}")))?;
-    let to = calendar.end_of(&request.to).map_err(|why| Problem::bad_request(format!("to: {why}")))?;
+pub(super) fn bounds(calendar: &Calendar, from: &str, to: &str) -> Result<RangeInclusive<WallTime>, Problem> {
+    let from = calendar.start_of(from).map_err(|why| Problem::bad_request(format!("from: {why}")))?;
+    let to = calendar.end_of(to).map_err(|why| Problem::bad_request(format!("to: {why}")))?;
     if from > to {
         return Err(Problem::bad_request(format!("the range starts at {from}, after its end at {to}")));
     }
+    Ok(from..=to)
+}
+
+pub(super) fn past_times(calendar: &Calendar, range: RangeInclusive<WallTime>, now: WallTime) -> Result<Vec<ScheduledTime>, Problem> {
+    const MAX_TIMES: usize = ScheduleRecord::MAX_BACKFILL;
+    let (from, to) = range.into_inner();
     let times = calendar.times_after(WallTime(from.0.saturating_sub(1))).take_while(|time| time.at <= to.min(now));
     let times: Vec<ScheduledTime> = times.take(MAX_TIMES + 1).collect();
     if times.len() > MAX_TIMES {

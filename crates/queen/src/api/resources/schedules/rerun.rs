@@ -1,0 +1,137 @@
+//! Continues the past runs of a schedule with its current definition and their own dates.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use antfarm_api::requests::{NoQuery, RerunRequest};
+use antfarm_api::view;
+use antfarm_api::views::{PastRun, Reruns};
+use antfarm_calendar::Calendar;
+use antfarm_model::{Name, Schedule, ScheduledTime, WallTime, item_digest};
+use antfarm_scheduler::{Command, Reply, Rule, RunKind, RunOutcome, ScheduleCommand, ScheduleRecord};
+use axum::Json;
+use axum::extract::Path;
+use bytes::Bytes;
+
+use super::runs::{bounds, past_times};
+use super::schedule_id;
+use crate::api::Api;
+use crate::api::http::extract::json;
+use crate::api::http::problem::{Kind, Problem};
+
+/// Lists the runs in a range. Unless this is a dry run, the range must have one, which is continued.
+pub(crate) async fn rerun(api: Api, Path(id): Path<String>, _: NoQuery, body: Bytes) -> Result<Json<Reruns>, Problem> {
+    let (id, request): (_, RerunRequest) = (schedule_id(&id)?, json(&body)?);
+    api.require_level(Rule::Revisions.since(), "`schedule rerun`").await?;
+    let (record, now) = (api.schedule(&id)?.record, api.wall_time());
+    let calendar = Calendar::of(record.definition()).map_err(|error| Problem::conflict(error.to_string()))?;
+    let range = bounds(&calendar, &request.from, &request.to)?;
+    // The history also has the times of an earlier timing.
+    let started = record.history().filter(|entry| entry.kind != RunKind::Manual).map(|entry| entry.times.first);
+    let started: Vec<WallTime> = started.filter(|time| range.contains(time)).collect();
+    let list = move || {
+        let mut times: BTreeSet<ScheduledTime> = past_times(&calendar, range, now)?.into_iter().collect();
+        times.extend(started.into_iter().map(|time| calendar.localize(time)));
+        Ok::<_, Problem>(times)
+    };
+    let mut runs = Vec::new();
+    for time in api.shared.env.blocking(list).await? {
+        runs.extend(api.past_run(&record, time).await?.map(|run| (time, run)));
+    }
+    match &mut runs[..] {
+        [(_, run)] if request.options.dry_run && matches!(run.state.as_str(), "queued" | "running" | "paused") => {}
+        [(time, run)] => api.continue_run(&record, *time, run, &request).await?,
+        _ if request.options.dry_run => {}
+        [] => return Err(Problem::not_found(format!("the schedule {id} has no run at that time: backfill it"))),
+        several => return Err(Problem::bad_request(format!("the range has {} runs: name one", several.len()))),
+    }
+    Ok(Json(view!(Reruns { runs: runs.into_iter().map(|(_, run)| run).collect() })))
+}
+
+impl Api {
+    /// The latest graph for a scheduled time; `None` if the time has had none.
+    async fn past_run(&self, record: &ScheduleRecord, time: ScheduledTime) -> Result<Option<PastRun>, Problem> {
+        let repeat = repeat_requests(time.at).map_while(|request| record.triggered_by(request)).last();
+        let id = repeat.map_or_else(|| record.definition().run_id(time.at), |run| run.graph_id(record.definition()));
+        let view = |state: &str, run| {
+            Some(view!(PastRun { time: time.local_time(), graph: id.to_string(), state: state.to_owned(), run }))
+        };
+        let current = self.shared.replica.read(|state| {
+            let graph = state.graph_named(id.as_str())?;
+            (state.schedule_of(graph.no) == Some(&record.definition().id)).then(|| (graph.state(), graph.run()))
+        });
+        if let Some((state, run)) = current {
+            return Ok(view(state.as_str(), Some(run)));
+        } else if repeat.is_some_and(|repeat| record.queue().any(|queued| queued == repeat)) {
+            return Ok(view("queued", None));
+        }
+        let remembered = record.history().rev().find_map(|entry| match &entry.outcome {
+            RunOutcome::Started { id: started, end, .. } if *started == id => Some(end.as_ref()?.0),
+            RunOutcome::Started { .. } | RunOutcome::Skipped(_) | RunOutcome::Failed(_) => None,
+        });
+        let removed = || self.shared.replica.read(|state| state.removed_graph(&id).map(|summary| summary.state));
+        Ok(match remembered.or_else(removed) {
+            Some(state) => view(state.as_str(), None),
+            None => match self.archived_state(id.as_str()).await? {
+                Some(state) => view(&state, None),
+                None => view("unknown", None).filter(|_| repeat.is_some() || record.has_run_for(time.at)),
+            },
+        })
+    }
+
+    async fn continue_run(
+        &self,
+        record: &ScheduleRecord,
+        time: ScheduledTime,
+        run: &mut PastRun,
+        request: &RerunRequest,
+    ) -> Result<(), Problem> {
+        if run.run.is_none() {
+            return self.repeat_run(record, time, run, request).await;
+        }
+        let (snapshot, limits) = (self.snapshot(&run.graph)?, self.shared.settings.current().limits);
+        let (id, schedule) = (snapshot.graph.shape().graph().id.clone(), record.definition().clone());
+        let compiled = self.run_with_parse_permit(move || schedule.run_graph(id, time, &limits)).await?;
+        let mut document = compiled.map_err(Problem::invalid)?;
+        document.bundle = record.bundle();
+        let retry = self.continue_graph(snapshot, &request.options, Some(document)).await?.view;
+        (run.state, run.run, run.retry) = (retry.graph.state.clone(), retry.graph.run, Some(retry));
+        Ok(())
+    }
+
+    /// Queues a manual run with the dates of one whose results are gone.
+    async fn repeat_run(
+        &self,
+        record: &ScheduleRecord,
+        time: ScheduledTime,
+        run: &mut PastRun,
+        request: &RerunRequest,
+    ) -> Result<(), Problem> {
+        if request.options.dry_run || run.state == "queued" {
+            return Ok(());
+        }
+        if !request.repeat_all {
+            let graph = &run.graph;
+            let detail = format!(
+                "{graph} has been archived or removed, so all its nodes would run again, including irrevocable ones, \
+                 with new idempotency keys: confirm with --repeat-all"
+            );
+            return Err(Problem::new(Kind::ConfirmationRequired, detail));
+        }
+        let id: Name = record.definition().id.clone();
+        let number = repeat_requests(time.at).find(|request| record.triggered_by(*request).is_none());
+        let params = BTreeMap::from([(Schedule::TIME_PARAMS[0].to_owned(), time.at.to_string())]);
+        let command = ScheduleCommand::TriggerRun { id, request: number.unwrap_or_default(), params };
+        let Reply::Triggered { run: queued, .. } = self.propose(Command::Schedule(command)).await? else {
+            return Err(Problem::outcome_unknown());
+        };
+        (run.graph, run.state) = (queued.graph_id(record.definition()).to_string(), "queued".to_owned());
+        Ok(())
+    }
+}
+
+/// The request ids of the triggers that repeat a time, in order. They let a later request find those runs.
+fn repeat_requests(time: WallTime) -> impl Iterator<Item = u64> {
+    let digest = item_digest(&time.0.to_string());
+    let first = u64::from_le_bytes(std::array::from_fn(|at| digest[at]));
+    (0..).map(move |number| first.wrapping_add(number))
+}

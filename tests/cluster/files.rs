@@ -8,6 +8,7 @@ mod commands;
 mod gateway;
 mod history;
 mod isolation;
+mod kept;
 mod logs;
 mod lost_forager;
 mod machine;

@@ -125,7 +125,7 @@ fn describe(operation: Operation, op: &mut Builder<'_>) {
         }
         O::DeleteSchedule => op.empty("204", "Deleted."),
         O::PauseSchedule | O::ResumeSchedule => op.json::<views::Schedule>(),
-        O::TriggerSchedule => op.body::<crate::requests::TriggerRequest>().json::<views::TriggeredRun>(),
+        O::TriggerSchedule => op.body::<crate::requests::TriggerRunRequest>().json::<views::TriggeredRun>(),
         O::RerunSchedule => op.body::<crate::requests::RerunRequest>().json::<views::Reruns>(),
         O::BackfillSchedule => op.body::<crate::requests::BackfillRequest>().json::<views::Backfilled>(),
         // This route accepts any `state` string; an unknown one matches no forager.

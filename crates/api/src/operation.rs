@@ -199,7 +199,7 @@ operations! {
     ListDrills: GET "/v1/drills",
     /// Returns this queen's configuration and recent events, even without a quorum.
     ShowDiagnostics: GET "/v1/cluster/diagnostics",
-    /// Lists archived graphs, most recently finished first; the routes that read a graph also find them.
+    /// Lists archived graphs, most recently archived first; the routes that read a graph also find them.
     ListArchivedGraphs: GET "/v1/archive/graphs",
     /// Lists the archived changes that were made with tokens, newest first.
     ListTokenChanges: GET "/v1/archive/changes",

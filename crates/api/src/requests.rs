@@ -14,9 +14,6 @@ pub use flow::*;
 pub use retry::*;
 
 pub use crate::compat::requests::*;
-// The generator of the OpenAPI document uses the released name.
-#[cfg(test)]
-pub use TriggerRunRequest as TriggerRequest;
 
 /// Resolves an instance in `needs_decision`.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]

@@ -39,7 +39,7 @@ use leader::Leader;
 pub(crate) use leader::Request;
 use store_check::StoreCheck;
 pub(crate) use transfer::Transfer;
-pub(crate) use upload::WantedOutputs;
+pub(crate) use upload::{Purpose, WantedOutputs};
 
 /// The subdirectory of the data directory for the cache and the private directories.
 pub(crate) const FILES_DIR: &str = "files";
@@ -161,8 +161,8 @@ impl Files {
     }
 
     /// Stores the outputs in the attempt's private directory. [`FilesEvent::Uploaded`] follows.
-    pub(crate) fn upload(&self, attempt: AttemptRef, outputs: WantedOutputs) -> Transfer {
-        upload::start(Arc::clone(&self.context), attempt, outputs, self.directories.path(&attempt))
+    pub(crate) fn upload(&self, attempt: AttemptRef, outputs: WantedOutputs, purpose: Purpose) -> Transfer {
+        upload::start(Arc::clone(&self.context), attempt, (outputs, purpose), self.directories.path(&attempt))
     }
 
     /// The attempt's private directory, if it has one.

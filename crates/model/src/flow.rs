@@ -208,6 +208,11 @@ impl NodeDefinition {
         self.options.as_ref().map_or(&NONE, |options| &options.launch.secrets)
     }
 
+    /// Whether the node has `keep_on_failure`.
+    pub fn keeps_files(&self) -> bool {
+        self.options.as_ref().is_some_and(|options| !options.launch.keep_on_failure.is_empty())
+    }
+
     /// The node's `graph`.
     pub fn sub_graph(&self) -> Option<&SubGraph> {
         self.options.as_ref()?.sub_graph()

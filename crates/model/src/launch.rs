@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::SecretNames;
+use crate::{FilePattern, SecretNames};
 
 /// The fields of a node with `run` that only its forager acts on. They need feature level 4 and protocol level 4.
 ///
@@ -14,6 +14,9 @@ pub struct LaunchOptions {
     /// The forager's secrets that the program gets as environment variables.
     #[serde(skip_serializing_if = "SecretNames::is_empty")]
     pub secrets: SecretNames,
+    /// The files that a failed attempt stores for download, as far as they exist.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub keep_on_failure: Vec<FilePattern>,
 }
 
 impl LaunchOptions {
@@ -24,7 +27,7 @@ impl LaunchOptions {
 
     /// An upper bound on the stored size of the variable parts, in bytes.
     pub fn bytes(&self) -> usize {
-        let Self { secrets } = self;
-        secrets.bytes()
+        let Self { secrets, keep_on_failure } = self;
+        secrets.bytes() + keep_on_failure.iter().map(|it| size_of::<u64>() + it.as_str().len()).sum::<usize>()
     }
 }

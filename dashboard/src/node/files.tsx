@@ -15,14 +15,20 @@ const PAGE_SIZE = 20;
 const TAR_BYTES_PER_FILE = 1_024;
 
 export function Files({
+  title = "Files",
   graph,
-  node,
+  node: name,
+  fence,
   outputs,
 }: {
+  title?: string;
   graph: string;
   node: string;
+  /** Selects the files that this failed attempt kept, instead of the outputs. */
+  fence?: number;
   outputs: Schemas["Outputs"];
 }): JSX.Element {
+  const node = fence === undefined ? name : `${name}@${fence}`;
   // The `after` of each page that leads to the one shown.
   const [cursors, setCursors] = useState<string[]>([]);
   const after = cursors.at(-1);
@@ -30,12 +36,12 @@ export function Files({
   const load = (): Promise<Schemas["FilePage"]> => call(api.GET("/v1/graphs/{id}/nodes/{node}/files", { params }));
   const page = usePoll(after ?? "", load, 60_000, String(outputs.files));
   const base = `/v1/graphs/${encodeURIComponent(graph)}/nodes/${encodeURIComponent(node)}/files`;
-  const command = `antfarm node download '${graph}/${node}' --to DIR`;
+  const command = `antfarm node download '${graph}/${name}'${fence === undefined ? "" : ` --fence ${fence}`} --to DIR`;
   const size = outputs.bytes + outputs.files * TAR_BYTES_PER_FILE;
   const [next, without] = [page.data?.next, page.data?.instances_without_files];
   return (
-    <section class="files" aria-label="Files">
-      <h3>Files</h3>
+    <section class="files" aria-label={title}>
+      <h3>{title}</h3>
       <p>
         {plural(outputs.files, "file")}, {bytes(outputs.bytes)}
         {!!without && `; ${plural(without, "instance")} without files`}.{" "}

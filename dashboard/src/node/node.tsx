@@ -186,6 +186,17 @@ function Instance({ graph, node, everyMs }: { graph: Graph; node: Node; everyMs:
               {shown.decided.why}
             </p>
           )}
+          {shown.kept && !graph.archived && (
+            <Files
+              key={`kept-${shown.fence}`}
+              title={`Files that attempt ${older + attempts.indexOf(shown) + 1} kept`}
+              graph={graph.id}
+              node={node.id}
+              fence={shown.fence}
+              outputs={shown.kept}
+            />
+          )}
+          {shown.details?.keep_error && <p class="muted">The attempt kept no files: {shown.details.keep_error}</p>}
           <h3>Log of attempt {older + attempts.indexOf(shown) + 1}</h3>
           <Log key={shown.fence} path={{ ...params.path, fence: shown.fence }} fallback={shown.message} />
         </>

@@ -160,9 +160,16 @@ fn failed_nights_continue_with_the_fixed_script_and_their_own_dates() {
     let cluster = with_store(&shared, "", "allow_shell = true").start();
     let (scratch, ledger) = (cluster.scratch(), cluster.scratch().path("steps"));
     let apply = |script: &str| {
-        let step = |run: &str| format!(r#"{{run: '{run} >> {}', args: {{D: "{{{{ scheduled_date }}}}"}}"#, utf8(&ledger));
-        let nodes = format!("bill: {}, effects: irrevocable}}, report: {}, after: bill}}", step("echo bill $D"), step("sh report.sh"));
-        let text = format!("{{id: night, cron: 0 2 * * *, timezone: Europe/Paris, graph: {{files: report.sh, nodes: {{{nodes}}}}}}}");
+        let step =
+            |run: &str| format!(r#"{{run: '{run} >> {}', args: {{D: "{{{{ scheduled_date }}}}"}}"#, utf8(&ledger));
+        let nodes = format!(
+            "bill: {}, effects: irrevocable}}, report: {}, after: bill}}",
+            step("echo bill $D"),
+            step("sh report.sh")
+        );
+        let text = format!(
+            "{{id: night, cron: 0 2 * * *, timezone: Europe/Paris, graph: {{files: report.sh, nodes: {{{nodes}}}}}}}"
+        );
         scratch.write("report.sh", script);
         let _ = cluster.antfarm(&["schedule", "apply", utf8(&scratch.write("night.yaml", &text))]).exits(0);
         let _ = cluster.antfarm(&["schedule", "pause", "night"]).exits(0);
@@ -185,6 +192,8 @@ fn failed_nights_continue_with_the_fixed_script_and_their_own_dates() {
     assert!(rerun(&failed).exits(4).stderr.contains("all its nodes would run again"));
     let _ = rerun(&[&failed[..], &["--repeat-all"]].concat()).exits(0);
     assert_eq!(rerun(&failed).exits(0).stdout, "night has no failed run in that range\n");
-    let each = (1..=4).flat_map(|day| [("bill", 1 + day / 4), ("report", 1)].map(|(step, count)| (format!("{step} 2026-01-0{day}"), count)));
+    let each = (1..=4).flat_map(|day| {
+        [("bill", 1 + day / 4), ("report", 1)].map(|(step, count)| (format!("{step} 2026-01-0{day}"), count))
+    });
     assert_eq!(steps(&cluster), json!(each.collect::<BTreeMap<_, _>>()));
 }

@@ -32,7 +32,6 @@ pub struct EndDrillRequest {
 }
 
 /// A [`TriggerRunRequest`](crate::requests::TriggerRunRequest) without `params`.
-#[cfg(not(test))]
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 #[deprecated(since = "0.3.0", note = "use `TriggerRunRequest`")]

@@ -39,6 +39,9 @@ pub struct Attempt {
     /// The instance's outputs, if this attempt's result committed them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub outputs: Option<OutputsView>,
+    /// The files that a failed attempt has stored for `keep_on_failure`. The routes for files serve them as `NODE@FENCE`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub kept: Option<OutputsView>,
     /// What the forager observed about the program. It needs feature level 4, and a forager and keeper from 0.3.0.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub details: Option<AttemptDetails>,
@@ -58,6 +61,9 @@ pub struct AttemptDetails {
     /// The signal that ended the program.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub signal: Option<i32>,
+    /// Why a failed attempt has stored no files for `keep_on_failure`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub keep_error: Option<String>,
 }
 
 impl Attempt {

@@ -365,7 +365,7 @@ impl Attempts {
         if running.outputs.is_some() && report.ending.is_success() {
             self.program_succeeded(report)
         } else {
-            self.close_running(report, cluster)
+            self.keep_files_or_close(report, cluster)
         }
     }
 

@@ -58,7 +58,7 @@ pub(super) struct Running {
     pub(super) began: Duration,
     /// The files to store once the program has succeeded.
     pub(super) outputs: Option<Box<WantedOutputs>>,
-    /// Set once the program has succeeded.
+    /// Set once the program has ended and its files are being stored.
     pub(super) upload: Option<Box<Upload>>,
     /// How long the attempt may wait in the keeper, if it is launched ahead of a free slot.
     pub(super) slot_wait: Option<Duration>,
@@ -364,8 +364,8 @@ impl AttemptTable {
             let started = Record::Started { attempt: *attempt, mark, class, effects };
             let process = running.process.map(|process| Record::Process { attempt: *attempt, process });
             let outputs = running.outputs.clone().map(|outputs| Record::Outputs { attempt: *attempt, outputs });
-            let succeeded = running.upload.as_ref().map(|upload| Record::Uploading(upload.success.clone()));
-            std::iter::once(started).chain(outputs).chain(process).chain(succeeded)
+            let ended = running.upload.as_ref().map(|upload| Record::before_upload(upload.end.clone()));
+            std::iter::once(started).chain(outputs).chain(process).chain(ended)
         });
         started.chain(self.ended.values().map(|report| Record::Ended(vec![report.clone()])))
     }

@@ -1,11 +1,12 @@
-//! Stores the outputs of a program that has succeeded.
+//! Stores the outputs of a program that has succeeded, or the files that a failed attempt keeps.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
+use antfarm_files::{Filter, SelectError, select};
 use antfarm_model::{FilePattern, Namespace, ObjectKey, Outputs};
-use antfarm_protocol::session::{Failure, Files};
+use antfarm_protocol::session::{Failure, Files, Task};
 use antfarm_protocol::{AttemptRef, FailureKind};
 use antfarm_store::UploadError;
 
@@ -19,6 +20,9 @@ const LOCAL_TRIES: u32 = 8;
 /// The pause after the first such failure. It doubles each time, so the tries span about two minutes.
 const FIRST_PAUSE: Duration = Duration::from_secs(1);
 
+/// How long the files of a failed attempt may delay its report, and with that its retry.
+const KEEP_TIMEOUT: Duration = Duration::from_secs(120);
+
 /// The outputs that an attempt must store.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct WantedOutputs {
@@ -31,20 +35,76 @@ impl WantedOutputs {
         let namespace = files.namespace.filter(|_| !files.outputs.is_empty())?;
         Some(Self { namespace, patterns: files.outputs.clone() })
     }
+
+    /// What the attempt stores if it fails.
+    pub(crate) fn on_failure(task: &Task) -> Option<Self> {
+        let patterns = &task.options.launch.keep_on_failure;
+        let namespace = task.options.files.as_ref()?.namespace.filter(|_| !patterns.is_empty())?;
+        Some(Self { namespace, patterns: patterns.clone() })
+    }
 }
 
-pub(super) fn start(context: Arc<Context>, attempt: AttemptRef, wanted: WantedOutputs, path: PathBuf) -> Transfer {
+/// Why an attempt stores files.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Purpose {
+    /// Every pattern must match, and the upload waits for the store without limit.
+    Outputs,
+    /// The attempt has failed anyway, so it stores what exists, within a time limit.
+    KeepOnFailure,
+}
+
+pub(super) fn start(
+    context: Arc<Context>,
+    attempt: AttemptRef,
+    (wanted, purpose): (WantedOutputs, Purpose),
+    path: PathBuf,
+) -> Transfer {
     let (transfer, meter, mut cancelled) = Transfer::new();
     context.env.clone().spawn(async move {
         let AttemptRef { graph, node, index, fence } = attempt;
         let key = ObjectKey { namespace: wanted.namespace, graph, node, index, fence };
-        let uploaded = upload(&context, key, &path, &wanted.patterns, &meter);
+        let uploaded = async {
+            match purpose {
+                Purpose::Outputs => {
+                    upload(&context, key, &path, &wanted.patterns, &meter).await.map_err(|error| failure_of(&error))
+                }
+                Purpose::KeepOnFailure => keep(&context, key, path, wanted.patterns, &meter)
+                    .await
+                    .map_err(|why| failure(FailureKind::BadResult, why)),
+            }
+        };
         if let Some(result) = unless_cancelled(&mut cancelled, uploaded).await {
-            let event = FilesEvent::Uploaded(attempt, result.map_err(|error| failure_of(&error)));
+            let event = FilesEvent::Uploaded(attempt, result);
             let _ = context.events.send(event).await; // the event loop may have exited
         }
     });
     transfer
+}
+
+async fn keep(
+    context: &Context,
+    key: ObjectKey,
+    path: PathBuf,
+    mut patterns: Vec<FilePattern>,
+    meter: &Meter,
+) -> Result<Outputs, String> {
+    let root = path.clone();
+    let matching = context.env.blocking(move || {
+        patterns.retain(|pattern| {
+            // One entry is enough to know that the pattern matches.
+            let found = select(&root, std::slice::from_ref(pattern), Filter::Everything, 1);
+            !matches!(found, Err(SelectError::Missing(_) | SelectError::BelowLink(..)))
+        });
+        patterns
+    });
+    let matching = matching.await;
+    if matching.is_empty() {
+        return Err("`keep_on_failure` matches no file".to_owned());
+    }
+    match tokio::time::timeout(KEEP_TIMEOUT, upload(context, key, &path, &matching, meter)).await {
+        Ok(uploaded) => uploaded.map_err(|error| error.to_string()),
+        Err(_) => Err(format!("the store did not take them within {} s", KEEP_TIMEOUT.as_secs())),
+    }
 }
 
 /// Uploads to the cluster's store, and starts over if the forager's store stops being that one. The program has ended, so

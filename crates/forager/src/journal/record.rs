@@ -27,3 +27,11 @@ pub(crate) enum Record {
     /// The program of an attempt with outputs has succeeded. The attempt ends in this way once they are stored.
     Uploading(AttemptEnd),
 }
+
+impl Record {
+    /// The record of a program's end whose upload is about to begin. The next forager process resumes the upload of a
+    /// success, and reports a failure without its files.
+    pub(crate) fn before_upload(end: AttemptEnd) -> Self {
+        if end.ending.is_success() { Self::Uploading(end) } else { Self::Ended(vec![end]) }
+    }
+}

@@ -152,6 +152,11 @@ impl WrittenNode<'_> {
         self.has_items("outputs")
     }
 
+    /// Whether it has `keep_on_failure`.
+    pub fn keeps_files(&self) -> bool {
+        self.has_items("keep_on_failure")
+    }
+
     /// The valid patterns in its `outputs`.
     pub(crate) fn outputs(&self) -> Vec<FilePattern> {
         let read = |tree| files::patterns(Place { tree, path: self.path }, &mut Errors::default());

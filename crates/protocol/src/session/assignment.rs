@@ -102,13 +102,13 @@ pub struct Files {
     pub has_inputs: bool,
     /// The files to store after the program has succeeded.
     pub outputs: Vec<FilePattern>,
-    /// Where to store them. Set if `outputs` is not empty.
+    /// Where to store them. Set if `outputs` or the node's `keep_on_failure` is not empty.
     pub namespace: Option<Namespace>,
 }
 
 impl Files {
-    /// Whether the attempt has inputs or outputs, which are exchanged through its private directory.
+    /// Whether the attempt has inputs or may store files, which are exchanged through its private directory.
     pub fn needs_directory(&self) -> bool {
-        self.has_inputs || !self.outputs.is_empty()
+        self.has_inputs || self.namespace.is_some()
     }
 }

@@ -113,6 +113,12 @@ pub struct Details {
     /// The signal that ended the program.
     #[serde(skip_serializing_if = "is_default")]
     pub signal: Option<i32>,
+    /// The files that a failed attempt has stored for `keep_on_failure`.
+    #[serde(skip_serializing_if = "is_default")]
+    pub kept_files: Option<Box<Outputs>>,
+    /// Why it has stored none.
+    #[serde(skip_serializing_if = "is_default")]
+    pub keep_error: Option<String>,
     /// What a newer forager has journaled or sent.
     #[serde(flatten)]
     pub unknown: UnknownFields,

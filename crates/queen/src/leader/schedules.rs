@@ -69,7 +69,13 @@ pub(crate) fn build_graph(
     encode_run(schedule, bundle, id, time, limits)
 }
 
-fn encode_run(schedule: &Schedule, bundle: Option<ContentDigest>, id: Name, time: ScheduledTime, limits: &Limits) -> Result<(Vec<u8>, Demand), String> {
+fn encode_run(
+    schedule: &Schedule,
+    bundle: Option<ContentDigest>,
+    id: Name,
+    time: ScheduledTime,
+    limits: &Limits,
+) -> Result<(Vec<u8>, Demand), String> {
     let graph = schedule.run_graph(id, time, limits);
     let mut graph = graph.map_err(|errors| describe(&errors))?;
     graph.bundle = bundle;
@@ -86,7 +92,12 @@ fn encode_run(schedule: &Schedule, bundle: Option<ContentDigest>, id: Name, time
 }
 
 /// Like [`build_graph`], with the values that the run's trigger gave. The schedule may have changed since.
-fn build_queued(record: &ScheduleRecord, run: Run, time: ScheduledTime, limits: &Limits) -> Result<(Vec<u8>, Demand), String> {
+fn build_queued(
+    record: &ScheduleRecord,
+    run: Run,
+    time: ScheduledTime,
+    limits: &Limits,
+) -> Result<(Vec<u8>, Demand), String> {
     let (mut params, id) = (record.params_of(run).cloned().unwrap_or_default(), run.graph_id(record.definition()));
     // Only a rerun sets a time, which stands for all three of the time's parameters.
     let repeated = params.remove(Schedule::TIME_PARAMS[0]).and_then(|time| time.parse().ok());

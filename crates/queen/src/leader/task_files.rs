@@ -10,10 +10,11 @@ use super::convert;
 pub(super) fn of_node(state: &State, shape: &Shape, node: NodeNo) -> Option<Files> {
     let (bundle, files) = (shape.bundle(), shape.files(node));
     let outputs = files.map(|files| files.outputs.clone()).unwrap_or_default();
-    (bundle.is_some() || files.is_some()).then(|| Files {
+    let keeps_files = !shape.options(node).launch.keep_on_failure.is_empty();
+    (bundle.is_some() || files.is_some() || keeps_files).then(|| Files {
         bundle,
         has_inputs: files.is_some_and(|files| !files.inputs.is_empty()),
-        namespace: state.namespace().filter(|_| !outputs.is_empty()),
+        namespace: state.namespace().filter(|_| keeps_files || !outputs.is_empty()),
         outputs,
     })
 }

@@ -7,7 +7,17 @@ use antfarm_planted::{Bug, planted};
 
 use super::State;
 use crate::levels::Rule;
-use crate::state::{AttemptId, Backups, FileSupport, Files, StoredBundle};
+use crate::state::{AttemptId, Backups, Ending, FileSupport, Files, GraphRecord, StoredBundle};
+
+impl GraphRecord {
+    /// Whether the attempt is a recorded failure of a node with `keep_on_failure`, so that its files stay in the store.
+    #[doc(hidden)]
+    pub fn keeps_files_of(&self, AttemptId { instance: id, fence }: AttemptId) -> bool {
+        let closed = self.instance(id.node, id.index).and_then(|it| it.closed.iter().find(|it| it.fence == fence));
+        closed.is_some_and(|attempt| matches!(attempt.ending, Ending::Failed(_)))
+            && !self.shape().options(id.node).launch.keep_on_failure.is_empty()
+    }
+}
 
 impl State {
     /// The bundle with this digest.
@@ -76,12 +86,13 @@ impl State {
         let attempt = AttemptId::from(*key);
         let is_ahead = key.fence > self.fence(self.applied().index) && !self.is_graph_gone(key.graph);
         let is_open = self.holder(&attempt).is_some() && !planted(Bug::SweepDeletesOpenUpload);
-        let committed =
-            self.graph(key.graph).and_then(|graph| self.instance(graph.instance_now(&attempt)?)?.1.outputs());
-        is_ahead
-            || is_open
-            || committed.is_some_and(|outputs| outputs.key == *key)
-            || self.accepts_late_result(&attempt)
+        let is_referenced = || {
+            let graph = self.graph(key.graph)?;
+            let id = graph.instance_now(&attempt)?;
+            let is_committed = self.instance(id)?.1.outputs().is_some_and(|outputs| outputs.key == *key);
+            Some(is_committed || graph.keeps_files_of(AttemptId { instance: id, fence: key.fence }))
+        };
+        is_ahead || is_open || is_referenced() == Some(true) || self.accepts_late_result(&attempt)
     }
 
     /// The namespaces that may hold the log of the attempt with this fence, the most likely first. An attempt that

@@ -25,7 +25,7 @@ pub(super) struct List {
     /// List only graphs in this state
     #[arg(long, value_name = "STATE", value_parser = GRAPH_STATES)]
     state: Option<String>,
-    /// List archived graphs as ID@NUMBER, most recently finished first
+    /// List archived graphs as ID@NUMBER, most recently archived first
     #[arg(long)]
     archived: bool,
     /// List only archived graphs whose id contains this text

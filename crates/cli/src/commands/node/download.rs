@@ -30,13 +30,16 @@ pub(super) struct Download {
     /// Directory to write to; it is created if necessary
     #[arg(long, value_name = "DIR")]
     to: PathBuf,
+    #[command(flatten)]
+    attempt: super::files::FailedAttempt,
 }
 
 impl Download {
     pub(super) async fn run(&self, client: &Client, console: &Console) -> anyhow::Result<Exit> {
         let (NodePath { graph, node }, interrupts) = (&self.node, &Interrupts::listen()?);
-        let written =
-            download::Download { client, console, interrupts, graph, node }.run(&self.paths, &self.to).await?;
+        let written = download::Download { client, console, interrupts, graph, node: &self.attempt.of(node) }
+            .run(&self.paths, &self.to)
+            .await?;
         let dir = self.to.display().to_string();
         let document =
             json!({"graph": graph, "node": node, "dir": dir, "files": written.files, "bytes": written.bytes});

@@ -23,23 +23,53 @@ pub(super) struct Files {
     /// The node, or one instance of an array node
     #[arg(value_name = "GRAPH/NODE")]
     node: NodePath,
+    #[command(flatten)]
+    attempt: FailedAttempt,
+}
+
+/// Selects the files of a failed attempt instead of the outputs.
+#[derive(Debug, Args)]
+pub(super) struct FailedAttempt {
+    /// Take the files that the latest failed attempt kept
+    #[arg(long, conflicts_with = "fence")]
+    failed: bool,
+    /// Take the files that the failed attempt with this fencing token kept
+    #[arg(long, value_name = "TOKEN")]
+    fence: Option<u64>,
+}
+
+impl FailedAttempt {
+    /// The name under which the API serves the selected files of `node`.
+    pub(super) fn of(&self, node: &str) -> String {
+        match (self.fence, self.failed) {
+            (Some(fence), _) => format!("{node}@{fence}"),
+            (None, true) => format!("{node}@failed"),
+            (None, false) => node.to_owned(),
+        }
+    }
+
+    fn flag(&self) -> String {
+        self.fence.map_or_else(|| if self.failed { " --failed" } else { "" }.to_owned(), |it| format!(" --fence {it}"))
+    }
 }
 
 impl Files {
     pub(super) async fn run(&self, client: &Client, console: &Console) -> anyhow::Result<Exit> {
         let NodePath { graph, node } = &self.node;
+        let selected = &self.attempt.of(node);
         let mut page = Page { limit: Some(Page::MAX_LIMIT), ..Page::default() };
-        let mut all = with_delay_notice(console, client.files(graph, node, &page)).await?;
+        let mut all = with_delay_notice(console, client.files(graph, selected, &page)).await?;
         while let Some(next) = all.next.take() {
             page.after = Some(next);
-            let more = client.files(graph, node, &page).await?;
+            let more = client.files(graph, selected, &page).await?;
             all.files.extend(more.files);
             all.next = more.next;
         }
         console.result(&all, || listing(&all.files))?;
         warn_of_missing_instances(&all, console);
         let totals = words::files(OutputsView { files: all.total_files, bytes: all.total_bytes });
-        console.hint(&format!("{totals}; to get them: antfarm node download {} --to DIR", hints::path(graph, node)));
+        let (path, flag) = (hints::path(graph, node), self.attempt.flag());
+        console.hint(&format!("{totals}; to get them: antfarm node download {path}{flag} --to DIR"));
         Ok(Exit::Done)
     }
 }

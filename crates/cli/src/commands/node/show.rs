@@ -166,7 +166,7 @@ fn listing(page: &AttemptList, usages: &[AttemptUsage]) -> String {
     let notes: String = page
         .attempts
         .iter()
-        .flat_map(|attempt| [revision(attempt), decision(attempt), masking(attempt)])
+        .flat_map(|attempt| [revision(attempt), decision(attempt), masking(attempt), kept_files(attempt)])
         .flatten()
         .collect();
     format!("\n{older}{}{notes}", table.render())
@@ -175,6 +175,15 @@ fn listing(page: &AttemptList, usages: &[AttemptUsage]) -> String {
 fn revision(attempt: &Attempt) -> Option<String> {
     let (Revision { number, by, at, .. }, fence) = (attempt.revision.as_ref()?, attempt.fence);
     Some(format!("the attempt with fencing token {fence} ran revision {number}, which {by} made at {at}\n"))
+}
+
+fn kept_files(attempt: &Attempt) -> Option<String> {
+    let fence = attempt.fence;
+    let what = match attempt.kept {
+        Some(kept) => format!("{}; `antfarm node download` takes --fence {fence}", crate::output::words::files(kept)),
+        None => format!("no files: {}", crate::escape::line(attempt.details.as_ref()?.keep_error.as_deref()?)),
+    };
+    Some(format!("the attempt with fencing token {fence} kept {what}\n"))
 }
 
 fn masking(attempt: &Attempt) -> Option<String> {

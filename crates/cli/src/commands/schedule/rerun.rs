@@ -67,7 +67,8 @@ impl Rerun {
         for run in runs.iter().skip(ended.len()).filter(|_| self.wait) {
             ended.push(self.until_ended(run, client, console).await?);
         }
-        let none = if runs.is_empty() { format!("{} has no failed run in that range\n", self.id) } else { String::new() };
+        let none =
+            if runs.is_empty() { format!("{} has no failed run in that range\n", self.id) } else { String::new() };
         console.result(&view!(Reruns { runs }), || none)?;
         Ok(if self.wait { outcome::worst(&ended) } else { Exit::Done })
     }
@@ -80,7 +81,10 @@ impl Rerun {
         if self.failed {
             runs.retain(|run| matches!(run.state.as_str(), "failed" | "expired"));
         } else if runs.is_empty() {
-            return Err(Stop::refused(format!("{} has no run at that time; `antfarm schedule backfill` starts one", self.id)));
+            return Err(Stop::refused(format!(
+                "{} has no run at that time; `antfarm schedule backfill` starts one",
+                self.id
+            )));
         } else if let [first, _, ..] = &runs[..] {
             let (count, time) = (words::count(runs.len() as u64, "run"), &first.time);
             return Err(Stop::usage(format!("--at matches {count}; give a time such as {time}, or use --failed")));

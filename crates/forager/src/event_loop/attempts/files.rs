@@ -1,15 +1,20 @@
-//! The phases that files add to an attempt: a download before its start, and an upload after its program's success.
+//! The phases that files add to an attempt: a download before its start, and an upload after its program's end.
+
+use std::sync::Arc;
 
 use antfarm_model::{EffectClass, Outputs};
 use antfarm_protocol::session::{Assignment, AttemptEnd, Ending, Failure};
-use antfarm_protocol::{AttemptRef, CancelReason};
+use antfarm_protocol::{AttemptRef, CancelReason, FailureKind};
 use antfarm_storage::StorageError;
 
 use super::Attempts;
 use crate::event_loop::cluster::Cluster;
 use crate::event_loop::table::{Staged, Upload};
-use crate::files::{DownloadFailure, Files, WantedOutputs};
+use crate::files::{DownloadFailure, Files, Purpose, WantedOutputs};
 use crate::journal::Record;
+
+/// The maximum length of the reason why no files were kept. All details of an attempt must fit into 1 KiB of JSON.
+const KEEP_ERROR_BYTES: usize = 300;
 
 impl Attempts {
     pub(in crate::event_loop) fn files(&self) -> &Files {
@@ -65,16 +70,33 @@ impl Attempts {
     /// Journals the success of a program whose attempt has outputs, and starts their upload. The record is not synced,
     /// because the files are not either: a reboot interrupts the attempt.
     pub(super) fn program_succeeded(&mut self, success: AttemptEnd) -> Result<(), StorageError> {
-        self.recorder.append(&Record::Uploading(success.clone()))?;
+        self.recorder.append(&Record::before_upload(success.clone()))?;
         self.begin_upload(success);
         Ok(())
     }
 
     pub(super) fn begin_upload(&mut self, success @ AttemptEnd { attempt, .. }: AttemptEnd) {
         if let Some(outputs) = self.table.find(&attempt).and_then(|running| running.outputs.as_deref()) {
-            let transfer = self.files.upload(attempt, outputs.clone());
-            self.table.begin_upload(&attempt, Upload { success, transfer });
+            let transfer = self.files.upload(attempt, outputs.clone(), Purpose::Outputs);
+            self.table.begin_upload(&attempt, Upload { end: success, transfer });
         }
+    }
+
+    /// Reports the end of an attempt, unless it is a failure that must first store its `keep_on_failure`.
+    pub(super) fn keep_files_or_close(
+        &mut self,
+        end @ AttemptEnd { attempt, .. }: AttemptEnd,
+        cluster: &mut Cluster,
+    ) -> Result<(), StorageError> {
+        let has_failed = matches!(&end.ending, Ending::Failed(failure) if failure.kind != FailureKind::NotStarted);
+        let assign = self.table.find(&attempt).filter(|_| has_failed).and_then(|running| running.assign.as_ref());
+        let Some(wanted) = assign.and_then(|assign| WantedOutputs::on_failure(&assign.task)) else {
+            return self.close_running(end, cluster);
+        };
+        self.recorder.append(&Record::before_upload(end.clone()))?;
+        let transfer = self.files.upload(attempt, wanted, Purpose::KeepOnFailure);
+        self.table.begin_upload(&attempt, Upload { end, transfer });
+        Ok(())
     }
 
     pub(in crate::event_loop) fn uploaded(
@@ -84,11 +106,20 @@ impl Attempts {
         cluster: &mut Cluster,
     ) -> Result<(), StorageError> {
         let Some(upload) = self.table.find(&attempt).and_then(|running| running.upload.as_ref()) else { return Ok(()) };
-        let mut report = upload.success.clone();
+        let mut report = upload.end.clone();
         match (result, &mut report.ending) {
             (Ok(stored), Ending::Succeeded { outputs, .. }) => *outputs = Some(Box::new(stored)),
-            (Ok(_), _) => unreachable!("only a success has an upload"),
-            (Err(failure), ending) => *ending = Ending::Failed(failure),
+            (Err(failure), ending @ Ending::Succeeded { .. }) => {
+                *ending = Ending::Failed(failure);
+                return self.keep_files_or_close(report, cluster);
+            }
+            (Ok(stored), _) => {
+                Arc::make_mut(report.details.get_or_insert_default()).kept_files = Some(Box::new(stored))
+            }
+            (Err(Failure { message, .. }), _) => {
+                let why = message[..message.floor_char_boundary(KEEP_ERROR_BYTES)].replace(char::is_control, " ");
+                Arc::make_mut(report.details.get_or_insert_default()).keep_error = Some(why);
+            }
         }
         self.close_running(report, cluster)
     }
@@ -100,6 +131,12 @@ impl Attempts {
         reason: CancelReason,
         cluster: &mut Cluster,
     ) -> Result<(), StorageError> {
+        let Some(end) = self.table.find(&attempt).and_then(|running| Some(running.upload.as_ref()?.end.clone())) else {
+            return Ok(());
+        };
+        if !end.ending.is_success() {
+            return self.close_running(end, cluster);
+        }
         // The leader withdraws a timeout when it learns of the upload. If it has lost track of an irrevocable attempt,
         // only a late result can show that the effect took place.
         let is_irrevocable =
@@ -108,7 +145,6 @@ impl Attempts {
         if reason == CancelReason::Timeout || (is_irrevocable && is_lost) {
             return Ok(());
         }
-        let details = self.table.find(&attempt).and_then(|running| running.upload.as_ref()?.success.details.clone());
-        self.close_running(AttemptEnd { attempt, ending: Ending::Cancelled { started: true }, details }, cluster)
+        self.close_running(AttemptEnd { ending: Ending::Cancelled { started: true }, ..end }, cluster)
     }
 }

@@ -18,9 +18,9 @@ pub(in crate::event_loop) struct Staged {
     pub(in crate::event_loop) download: Option<Transfer>,
 }
 
-/// The last phase of a running attempt with outputs.
+/// The last phase of a running attempt with outputs, or of a failed one that keeps files.
 pub(in crate::event_loop) struct Upload {
-    pub(in crate::event_loop) success: AttemptEnd,
+    pub(in crate::event_loop) end: AttemptEnd,
     pub(in crate::event_loop) transfer: Transfer,
 }
 
@@ -51,9 +51,9 @@ impl AttemptTable {
 
     /// Records that a running attempt's program has ended. The attempt keeps its slot, but no longer needs the lease.
     pub(in crate::event_loop) fn begin_upload(&mut self, attempt: &AttemptRef, upload: Upload) {
-        let Some(running) = self.running.get_mut(attempt).filter(|running| !running.is_uploading()) else { return };
+        let Some(running) = self.running.get_mut(attempt) else { return };
         self.guarded -= usize::from(running.is_guarded());
-        self.uploads += 1;
+        self.uploads += usize::from(!running.is_uploading());
         (running.run, running.process, running.upload) = (None, None, Some(Box::new(upload)));
     }
 
@@ -62,10 +62,11 @@ impl AttemptTable {
         self.uploads > 0 || !self.staged.is_empty()
     }
 
-    /// The progress of all downloads and uploads.
+    /// The progress of all downloads, and of the uploads of outputs. The leader takes an upload for a success.
     pub(in crate::event_loop) fn transfers(&self) -> Vec<antfarm_protocol::Transfer> {
         let downloads = self.staged.iter().filter_map(|(attempt, staged)| Some((attempt, staged.download.as_ref()?)));
         let uploads = self.running.iter().filter_map(|(attempt, running)| Some((attempt, running.upload.as_ref()?)));
+        let uploads = uploads.filter(|(_, upload)| upload.end.ending.is_success());
         let downloads = downloads.map(|(attempt, download)| download.report(*attempt, false));
         downloads.chain(uploads.map(|(attempt, upload)| upload.transfer.report(*attempt, true))).collect()
     }

@@ -1,12 +1,12 @@
 //! Reads the fields of a node that become its [`LaunchOptions`].
 
-use super::{Defaults, secrets};
+use super::{Defaults, files, secrets};
 use crate::document::errors::Errors;
 use crate::document::fields::Fields;
 use crate::document::place::Place;
 use crate::{LaunchOptions, SecretNames};
 
-pub(in crate::document) const FIELDS: &[&str] = &["secrets"];
+pub(in crate::document) const FIELDS: &[&str] = &["secrets", "keep_on_failure"];
 
 /// Reads the fields of a node with `run`. Its own value replaces that of `defaults`.
 pub(super) fn read(
@@ -19,5 +19,6 @@ pub(super) fn read(
         fields.optional("secrets", errors, |place, errors| secrets::read(place, errors).or(Some(SecretNames::NONE)));
     let secrets = own.unwrap_or_else(|| defaults.secrets.clone());
     secrets::refuse_in_args(node, &secrets, errors);
-    LaunchOptions { secrets }
+    let keep_on_failure = fields.optional("keep_on_failure", errors, files::patterns).unwrap_or_default();
+    LaunchOptions { secrets, keep_on_failure }
 }

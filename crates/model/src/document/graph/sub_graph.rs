@@ -96,7 +96,8 @@ pub(super) fn read<'t>(
     let child = errors.nested(place.path, |errors| compile(tree, args, nesting, limits, errors))?;
     let tools: BTreeSet<&Name> = child.nodes.iter().flat_map(NodeDefinition::tools).collect();
     let uses_store = child.uses_store()
-        || nodes_of(place.tree).any(|(_, node)| node.field("inputs").or(node.field("outputs")).is_some());
+        || nodes_of(place.tree)
+            .any(|(_, node)| ["inputs", "outputs", "keep_on_failure"].iter().any(|field| node.field(field).is_some()));
     Some(SubGraph {
         document: document.into(),
         tools: tools.into_iter().cloned().collect(),

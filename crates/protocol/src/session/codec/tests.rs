@@ -256,7 +256,10 @@ fn an_older_forager_is_not_sent_what_it_cannot_obey() {
             assignment(
                 SHELL_TOOL,
                 r#"{"run":"a"}"#,
-                Options { launch: antfarm_model::LaunchOptions { secrets }, ..Options::default() },
+                Options {
+                    launch: antfarm_model::LaunchOptions { secrets, keep_on_failure: Vec::new() },
+                    ..Options::default()
+                },
             ),
             4,
         ),

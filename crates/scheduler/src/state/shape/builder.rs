@@ -78,9 +78,9 @@ impl Builder {
             for tool in &graph.tools {
                 self.tool_names.number(tool.clone());
             }
-            if graph.uses_store {
-                part.files.get_or_insert_default().has_outputs = true;
-            }
+        }
+        if node.keeps_files() || node.sub_graph().is_some_and(|graph| graph.uses_store) {
+            part.files.get_or_insert_default().has_outputs = true;
         }
         part.options.extend(node.options.clone().map(|options| (no, options)));
         part.controls.extend(node.control().map(|control| (no, control)));

@@ -44,7 +44,7 @@ impl Shape {
         Some(&files.distinct[files.nodes[at].1 as usize])
     }
 
-    /// Whether any node has outputs.
+    /// Whether any node has outputs, or keeps files on failure.
     #[doc(hidden)]
     pub fn has_outputs(&self) -> bool {
         self.root.files.as_ref().is_some_and(|files| files.has_outputs)

@@ -25,7 +25,7 @@ pub(super) struct Kind {
     pub(super) when: When,
     /// Whether the node's `for_each` list comes from a result.
     pub(super) expands: bool,
-    /// Whether the node has inputs or outputs.
+    /// Whether the node has inputs or outputs, or keeps files on failure.
     pub(super) uses_store: bool,
     pub(super) relative_deadline: Option<Span>,
     pub(super) relative_not_before: Option<Span>,
@@ -65,7 +65,7 @@ impl Kind {
             array: node.array,
             when: node.when,
             expands: matches!(node.for_each.as_deref(), Some(ForEach::Result { .. })),
-            uses_store: node.files.is_some(),
+            uses_store: node.files.is_some() || node.keeps_files(),
             relative_deadline: node.relative_deadline,
             relative_not_before: node.relative_not_before,
         }

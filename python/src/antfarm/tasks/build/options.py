@@ -58,6 +58,7 @@ class TaskOptions(ToolOptions, total=False):
     effects: Literal["pure", "idempotent", "guarded", "irrevocable"]
     cost_class: Literal["cpu", "io", "model"]
     returns_files: bool
+    keep_on_failure: str | Sequence[str]
     secrets: Sequence[str]
 
 

@@ -60,7 +60,11 @@ impl Group {
 
 /// Whether a node has inputs, and whether it has outputs.
 fn files_of(node: &NodeDefinition) -> (bool, bool) {
-    node.files.as_ref().map_or((false, false), |files| (!files.inputs.is_empty(), !files.outputs.is_empty()))
+    let files = node.files.as_deref();
+    (
+        files.is_some_and(|it| !it.inputs.is_empty()),
+        node.keeps_files() || files.is_some_and(|it| !it.outputs.is_empty()),
+    )
 }
 
 /// What the nodes of a graph need from foragers.
@@ -87,7 +91,7 @@ impl Requests {
                 let Some(tool) = inner.tool() else { return };
                 let path = || format!("nodes.{}.graph.{}", node.id, inner.path(Listed::ById));
                 let (pin, requires, secrets) = (inner.pin(), inner.requires().map(Arc::new), inner.secrets());
-                let (has_inputs, has_outputs) = (inner.has_inputs(), inner.has_outputs());
+                let (has_inputs, has_outputs) = (inner.has_inputs(), inner.has_outputs() || inner.keeps_files());
                 requests.add(Group { tool, pin, requires, secrets, has_inputs, has_outputs }, inner.resources(), path);
             });
         }

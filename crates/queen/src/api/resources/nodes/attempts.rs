@@ -1,7 +1,7 @@
 //! Lists the attempts of an instance.
 
 use antfarm_api::requests::NoQuery;
-use antfarm_api::views::{Attempt, AttemptList, DecidedView, OlderView};
+use antfarm_api::views::{Attempt, AttemptList, DecidedView, OlderView, OutputsView};
 use antfarm_api::{AttemptState, view};
 use antfarm_model::{Fence, failure_cause};
 use antfarm_scheduler::{AttemptId, AttemptTimes, ClosedAttempt, Decided, Ending, Instance, InstanceId};
@@ -40,6 +40,8 @@ pub(crate) async fn list(
     attempts.extend(api.open_attempts(&snapshot, id));
     attempts.sort_by_key(|view| view.fence);
     for attempt in &mut attempts {
+        let kept = snapshot.kept_files(id, Fence(attempt.fence));
+        attempt.kept = kept.map(|kept| OutputsView { files: kept.files.into(), bytes: kept.bytes });
         attempt.revision = revision_view(&snapshot.graph, snapshot.graph.revision_at(Fence(attempt.fence)));
     }
     let outputs = snapshot.outputs(NodeRef { node: id.node, index: Some(id.index) });

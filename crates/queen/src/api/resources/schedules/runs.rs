@@ -108,7 +108,11 @@ pub(crate) async fn backfill(
     let (id, request): (_, BackfillRequest) = (schedule_id(&id)?, json(&body)?);
     let (record, now, dry_run) = (api.schedule(&id)?.record, api.wall_time(), request.dry_run);
     let calendar = Calendar::of(record.definition()).map_err(|error| Problem::conflict(error.to_string()))?;
-    let times = api.shared.env.blocking(move || past_times(&calendar, bounds(&calendar, &request.from, &request.to)?, now)).await?;
+    let times = api
+        .shared
+        .env
+        .blocking(move || past_times(&calendar, bounds(&calendar, &request.from, &request.to)?, now))
+        .await?;
     let mut done = Backfilled { times: times.iter().map(|time| time.local_time()).collect(), queued: 0, existing: 0 };
     if !dry_run && !times.is_empty() {
         let times = times.iter().map(|time| time.at).collect();
@@ -130,7 +134,11 @@ pub(super) fn bounds(calendar: &Calendar, from: &str, to: &str) -> Result<RangeI
     Ok(from..=to)
 }
 
-pub(super) fn past_times(calendar: &Calendar, range: RangeInclusive<WallTime>, now: WallTime) -> Result<Vec<ScheduledTime>, Problem> {
+pub(super) fn past_times(
+    calendar: &Calendar,
+    range: RangeInclusive<WallTime>,
+    now: WallTime,
+) -> Result<Vec<ScheduledTime>, Problem> {
     const MAX_TIMES: usize = ScheduleRecord::MAX_BACKFILL;
     let (from, to) = range.into_inner();
     let times = calendar.times_after(WallTime(from.0.saturating_sub(1))).take_while(|time| time.at <= to.min(now));

@@ -6,11 +6,12 @@ use antfarm_scheduler::{Refusal, Rule, State};
 use crate::api::Api;
 use crate::api::http::problem::{Kind, Problem};
 
-/// The first node with `outputs`, also in its sub-graph. A graph needs the store only if it has one, because
+/// The first node with `outputs` or `keep_on_failure`, also in its sub-graph. A graph needs the store only if it has one, because
 /// every input is an output.
 pub(crate) fn first_producer(graph: &GraphDefinition) -> Option<Name> {
     let producer = graph.nodes.iter().find(|node| {
         node.files.as_ref().is_some_and(|files| !files.outputs.is_empty())
+            || node.keeps_files()
             || node.sub_graph().is_some_and(|graph| graph.uses_store)
     });
     producer.map(|node| node.id.clone())

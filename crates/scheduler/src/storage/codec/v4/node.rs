@@ -24,7 +24,7 @@ frozen! {
     }
 }
 
-frozen! { struct LaunchOptionsV4 for LaunchOptions { secrets: SecretNames } }
+frozen! { struct LaunchOptionsV4 for LaunchOptions { secrets: SecretNames, keep_on_failure: Vec<antfarm_model::FilePattern> } }
 
 frozen! { enum ActionV4 for Action { Approval(approval: ApprovalV3), Graph(graph: SubGraphV4) } }
 

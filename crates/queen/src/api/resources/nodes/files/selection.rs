@@ -5,9 +5,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use antfarm_api::views::OutputsView;
-use antfarm_model::Outputs;
+use antfarm_model::{Fence, Outputs};
 use antfarm_protocol::StoreStatus;
-use antfarm_scheduler::{InstanceState, State};
+use antfarm_protocol::session::Details;
+use antfarm_scheduler::{AttemptId, InstanceId, InstanceState, State};
 use antfarm_store::{Listing, ReadError, Store};
 use tokio::time::timeout;
 
@@ -24,6 +25,8 @@ pub(super) struct Selection {
     api: Api,
     snapshot: Arc<GraphSnapshot>,
     node_ref: NodeRef,
+    /// The files of a failed attempt, if the request names one. They stand in for the instance's outputs.
+    kept: Option<Outputs>,
     /// The sum over all selected instances.
     pub(super) total: OutputsView,
     /// The number of selected instances that have no outputs.
@@ -34,6 +37,11 @@ impl Selection {
     /// Fails unless a selected instance has outputs, or the node succeeded with an empty `for_each` list.
     pub(super) async fn new(api: Api, id: &str, node: &str) -> Result<Self, Problem> {
         let snapshot = Arc::new(api.unless_archived(id, Api::snapshot).await?);
+        if let Some((node, attempt)) = node.split_once('@') {
+            let (node_ref, kept) = kept_files(&snapshot, node, attempt)?;
+            let total = OutputsView { files: kept.files.into(), bytes: kept.bytes };
+            return Ok(Self { api, snapshot, node_ref, kept: Some(kept), total, without_files: 0 });
+        }
         let node_ref = snapshot.node_ref(node)?;
         let (totals, version) = (&api.listings.totals, Version::of(&snapshot.graph, node_ref.node));
         let counted = if node_ref.index.is_some() {
@@ -49,7 +57,7 @@ impl Selection {
                 .inspect(|total| totals.insert(version, *total))
         };
         let (total, without_files) = counted?;
-        Ok(Self { api, snapshot, node_ref, total, without_files })
+        Ok(Self { api, snapshot, node_ref, kept: None, total, without_files })
     }
 
     /// The outputs of the selected instances whose index is at least `first`, in order and with their indexes. In
@@ -60,7 +68,7 @@ impl Selection {
     }
 
     fn outputs_of(&self, index: u32) -> Option<Outputs> {
-        self.snapshot.graph.producer(self.node_ref.node, index)?.outputs().copied()
+        self.kept.or_else(|| self.snapshot.graph.producer(self.node_ref.node, index)?.outputs().copied())
     }
 
     /// What precedes the paths of an instance in responses: `INDEX/` for a whole array node, and otherwise nothing.
@@ -129,9 +137,47 @@ impl Selection {
     }
 }
 
+impl GraphSnapshot {
+    /// The files that a failed attempt has stored for `keep_on_failure`.
+    pub(crate) fn kept_files(&self, instance: InstanceId, fence: Fence) -> Option<Outputs> {
+        self.graph.keeps_files_of(AttemptId { instance, fence }).then_some(())?;
+        let json = self.graph.instance(instance.node, instance.index)?.observed(fence)?.details.as_deref()?;
+        let kept = *serde_json::from_str::<Details>(json).ok()?.kept_files?;
+        // The state does not check details, so a forager could name the objects of another attempt.
+        ((kept.key.graph, kept.key.fence) == (instance.graph, fence)).then_some(kept)
+    }
+}
+
+/// `attempt` is a fencing token, or `failed` for the instance's latest failure.
+fn kept_files(snapshot: &GraphSnapshot, node: &str, attempt: &str) -> Result<(NodeRef, Outputs), Problem> {
+    let id = snapshot.instance_id(node)?;
+    let mut closed = snapshot.graph.instance(id.node, id.index).into_iter().flat_map(|it| it.closed.iter().rev());
+    let fence = if attempt == "failed" {
+        closed.map(|it| it.fence).find(|fence| snapshot.graph.keeps_files_of(AttemptId { instance: id, fence: *fence }))
+    } else {
+        let invalid = |_| Problem::bad_request(format!("after @, write a fencing token or `failed`, not {attempt:?}"));
+        let fence = Fence(attempt.parse().map_err(invalid)?);
+        closed.any(|it| it.fence == fence).then_some(fence)
+    };
+    let kept = fence.and_then(|fence| snapshot.kept_files(id, fence)).ok_or_else(|| {
+        Problem::conflict(if snapshot.graph.shape().options(id.node).launch.keep_on_failure.is_empty() {
+            format!("{node} keeps no files of failed attempts: its node has no `keep_on_failure`")
+        } else {
+            format!("{node} has no such failed attempt with kept files; `antfarm node show` lists its attempts")
+        })
+    })?;
+    Ok((NodeRef { node: id.node, index: Some(id.index) }, kept))
+}
+
 fn count(snapshot: &GraphSnapshot, node_ref: NodeRef) -> Result<Total, Problem> {
     let (graph, name) = (&snapshot.graph, snapshot.name(node_ref));
     let is_parent = graph.shape().options(node_ref.node).sub_graph().is_some();
+    let keeps_files = !graph.shape().options(node_ref.node).launch.keep_on_failure.is_empty();
+    if keeps_files && snapshot.outputs(node_ref).is_none() {
+        return Err(Problem::conflict(format!(
+            "{name} has no outputs; for the files that a failed attempt has kept, add --failed, or in a URL, @failed"
+        )));
+    }
     if !is_parent && !graph.shape().has_outputs_at(node_ref.node) {
         return Err(Problem::conflict(format!("{name} has no files: its node declares no `outputs`")));
     }

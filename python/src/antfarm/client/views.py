@@ -81,6 +81,7 @@ class DecidedView(TypedDict):
 
 class AttemptDetails(TypedDict):
     exit_code: NotRequired[int | None]
+    keep_error: NotRequired[str | None]
     signal: NotRequired[int | None]
 
 
@@ -112,6 +113,7 @@ class Attempt(TypedDict):
     epoch: int
     fence: int
     forager: str
+    kept: NotRequired[Outputs | None]
     manner: NotRequired[str | None]
     message: NotRequired[str | None]
     outputs: NotRequired[Outputs | None]

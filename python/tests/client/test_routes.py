@@ -179,6 +179,22 @@ def test_a_trigger_sets_parameters_for_its_run(client, name):
     client.delete_schedule(name)
 
 
+def test_a_failed_night_continues_with_the_current_definition(client, name):
+    def apply(command):
+        node = {"run": command, "args": {"DAY": "{{ scheduled_date }}"}, "retries": 0, "output": "text"}
+        client.apply_schedule(name, {"cron": "0 0 29 2 *", "graph": {"nodes": {"a": node}}})
+
+    apply("exit 1")
+    client.backfill_schedule(name, "2020-02-29", "2020-02-29")
+    run = f"{name}-20200229T000000Z"
+    assert client.wait(run)["state"] == "failed"
+    apply("echo $DAY")
+    assert [one["graph"] for one in client.rerun_schedule(name, datetime.date(2020, 2, 29))["runs"]] == [run]
+    client.wait(run)
+    assert client.result(run, "a") == "2020-02-29"
+    client.delete_schedule(name)
+
+
 def test_a_schedule_runs_with_its_files(client, name):
     graph = {"files": ["n"], "nodes": {"a": {"run": "cat n", "output": "json"}}}
     assert client.apply_schedule(name, {"cron": "0 0 29 2 *", "graph": graph}, files={"n": b"7"})["created"]

@@ -89,3 +89,26 @@ def test_another_graph_under_the_same_id_names_resume(client, name):
         graph("KeyError").run(resume=True)
     with pytest.raises(GraphError, match="rerun needs resume=True"):
         graph("KeyError").run(id=name, rerun=["throw"])
+
+
+def test_a_failed_task_keeps_its_report(client, name, tmp_path):
+    script = """
+        import sys
+        from pathlib import Path
+        from antfarm import Graph, task
+
+        @task(keep_on_failure="report", retries=0)
+        def check() -> None:
+            Path("report").write_text("why")
+            raise ValueError
+
+        with Graph("g") as graph:
+            check()
+
+        if __name__ == "__main__":
+            graph.run(id=sys.argv[1], check=False)
+    """
+    write(tmp_path, {"main.py": script})
+    python("main.py", name, cwd=tmp_path)
+    client.download(name, "check@failed", tmp_path / "kept")
+    assert (tmp_path / "kept/report").read_text() == "why"

@@ -1,9 +1,11 @@
 //! A failed attempt keeps the files that `keep_on_failure` names, for download only.
 
-use antfarm_testkit::Scratch;
+use antfarm_testkit::{Scratch, wait_until};
+use anyhow::ensure;
 
 use super::site::utf8;
 use super::stored_logs::with_store;
+use crate::support::fixtures::GRAPH_TIMEOUT;
 
 const GRAPH: &str = r#"
 id: g
@@ -55,5 +57,31 @@ fn each_failed_attempt_keeps_its_own_files_through_a_revision_and_a_leader_kill(
     assert_eq!(fences().len(), 4);
     for fence in fences() {
         assert_eq!(report(&["g/test", "--fence", &fence]), fence);
+    }
+}
+
+#[test]
+fn a_failure_stands_if_a_cancel_or_a_forager_kill_ends_its_delayed_upload() {
+    for is_killed in [false, true] {
+        let shared = Scratch::new();
+        let cluster = with_store(&shared, "", "allow_shell = true").start();
+        // A file in place of the directory for all graphs makes every upload wait.
+        let run = format!("cd {}/*/markers && touch ../graphs && cd - && touch report; exit 3", utf8(&shared.path("store")));
+        let node = serde_json::json!({"run": run, "keep_on_failure": "report", "effects": "irrevocable"});
+        let file = cluster.scratch().write("g.json", &format!(r#"{{"id": "g", "nodes": {{"a": {node}}}}}"#));
+        let _ = cluster.antfarm(&["submit", utf8(&file)]).exits(0);
+        wait_until("the upload to wait", GRAPH_TIMEOUT, || {
+            ensure!(cluster.foragers()[0].log().contains("a transfer is delayed"), "not yet");
+            Ok(())
+        });
+        if is_killed {
+            cluster.foragers()[0].kill_and_restart();
+        } else {
+            let _ = cluster.antfarm(&["graph", "cancel", "g"]).exits(0);
+        }
+        let _ = cluster.antfarm(&["graph", "wait", "g"]).exits(1);
+        let list = cluster.get("/v1/graphs/g/nodes/a/attempts").and_then(|answer| answer.ok()).expect("it exists");
+        let [attempt] = &list["attempts"].as_array().expect("a list")[..] else { panic!("{list}") };
+        assert!(attempt["state"] == "failed" && attempt["details"]["exit_code"] == 3 && attempt["kept"].is_null(), "{list}");
     }
 }

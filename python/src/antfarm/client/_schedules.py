@@ -1,8 +1,9 @@
 """Requests about schedules."""
 
 import json
+import os
 import secrets
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from datetime import date
 from typing import Any, Literal, cast
 
@@ -51,6 +52,33 @@ class Schedules(Bundles):
         start, end = (time.isoformat() if isinstance(time, date) else time for time in (start, end))
         body = {"from": start, "to": end, "dry_run": dry_run}
         return self._call(views.Backfilled, route("POST /v1/schedules/{id}/backfill", schedule, body=body))
+
+    def rerun_schedule(
+        self,
+        schedule: str,
+        at: str | date,
+        *,
+        from_nodes: Sequence[str] = (),
+        dry_run: bool = False,
+        repeat_irrevocable: bool = False,
+        bypass_approvals: bool = False,
+        repeat_all: bool = False,
+        by: str | None = None,
+    ) -> views.Reruns:
+        """Continues the run of a past time with the current definition. A date is enough if it has one run.
+
+        `repeat_all` lets a run that has been archived start from nothing.
+        """
+        at = at.isoformat() if isinstance(at, date) else at
+        options = {
+            "from": [from_nodes] if isinstance(from_nodes, str) else list(from_nodes),
+            "dry_run": dry_run,
+            "repeat_irrevocable": repeat_irrevocable,
+            "bypass_approvals": bypass_approvals,
+            "by": os.environ.get("USER") if by is None else by,
+        }
+        body = {"from": at, "to": at, "repeat_all": repeat_all, "options": options}
+        return self._call(views.Reruns, route("POST /v1/schedules/{id}/rerun", schedule, body=body))
 
     def delete_schedule(self, schedule: str) -> None:
         """Deletes a schedule. Its graphs remain."""

@@ -817,11 +817,6 @@ class Overview(TypedDict):
     wall_ms: int
 
 
-class ResultView(TypedDict):
-    id: str
-    result: Any
-
-
 class RetryStep(TypedDict):
     action: str
     count: int
@@ -847,6 +842,23 @@ class RetryPlan(TypedDict):
 class RetriedGraph(Graph):
     new: bool
     plan: NotRequired[RetryPlan | None]
+
+
+class PastRun(TypedDict):
+    graph: str
+    retry: NotRequired[RetriedGraph | None]
+    run: NotRequired[int | None]
+    state: str
+    time: str
+
+
+class Reruns(TypedDict):
+    runs: list[PastRun]
+
+
+class ResultView(TypedDict):
+    id: str
+    result: Any
 
 
 class SubmittedBatch(TypedDict):

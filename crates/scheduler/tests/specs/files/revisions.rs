@@ -1,9 +1,9 @@
 //! A revision keeps the files of kept results under their old keys, and releases the others.
 
-use antfarm_model::{ContentDigest, FeatureLevel};
+use antfarm_model::{ContentDigest, FeatureLevel, ProtocolLevel};
 use antfarm_scheduler::{Command, RetryAction};
 
-use super::{BUNDLE, committed, key, pipeline, put_bundle, stored};
+use super::{BUNDLE, MARKER, add_forager, committed, key, pipeline, put_bundle, stored};
 use crate::pipeline::{FORAGER, Pipeline};
 
 fn at_level_4(fields: &str) -> Pipeline {
@@ -47,4 +47,22 @@ fn a_new_bundle_repeats_nothing_but_asks_again_before_it_runs() {
     }
     p.cluster.advance_time(antfarm_scheduler::StoredBundle::KEPT_FOR);
     assert_eq!(p.cluster.state.bundle_totals().0, 1, "only the current revision's bundle stays");
+}
+
+#[test]
+fn the_files_of_a_failed_attempt_stay_while_its_node_keeps_them() {
+    const KEEPS: &str = "{run: x, keep_on_failure: report}";
+    let p = &mut at_level_4("nodes: {plain: {tool: work, outputs: x}}");
+    let plain = key(p.attempt("plain"));
+    p.fail("plain").revise(&format!("nodes: {{a: {KEEPS}}}"));
+    assert!(p.running().is_empty() && !p.cluster.state.may_need(&plain), "a level 3 forager does not get the node");
+    add_forager(&mut p.cluster, "f", ProtocolLevel::V4, Some(MARKER));
+    p.settle();
+    let kept = key(p.attempt("a"));
+    p.fail("a").revise(&format!("nodes: {{first: {{tool: work}}, a: {KEEPS}}}"));
+    let success = key(p.attempt("a"));
+    p.succeed("a", "0").fail("first");
+    assert_eq!([kept, success].map(|key| p.cluster.state.may_need(&key)), [true, false]);
+    p.revise("nodes: {first: {tool: work}, a: {run: x}}");
+    assert_eq!((p.cluster.state.may_need(&kept), p.running()), (false, vec!["first".into()]));
 }

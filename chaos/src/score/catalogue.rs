@@ -99,6 +99,9 @@ pub(super) const CASES: [Case; Bug::ALL.len()] = [
     directed(Bug::SharedFaultElects, DirectedTest::SharedFault, 5),
     directed(Bug::DamagedSnapshotKept, DirectedTest::DamagedSnapshot, 2),
     directed(Bug::DivergedQueenLeads, DirectedTest::Diverged, 2),
+    sim(Bug::RevisionReusesApproval, 100),
+    sim(Bug::RevisionKeepsStaleResult, 100),
+    sim(Bug::SweepIgnoresRevision, 100),
 ];
 
 /// The planted bugs that a second test layer must catch too.

@@ -174,6 +174,12 @@ bugs! {
         "L16: a damaged snapshot is rewritten";
     70 DivergedQueenLeads: "A queen whose state differs from the majority's is not fenced.",
         "S51: a diverged queen neither leads nor serves reads";
+    71 RevisionReusesApproval: "A revision keeps an answer although the work after the approval has changed.",
+        "S47: no changed work runs under an earlier answer";
+    72 RevisionKeepsStaleResult: "A revision keeps the result of a node whose arguments have changed.",
+        "S32: changed work runs again";
+    73 SweepIgnoresRevision: "The files of a kept result count as garbage once a revision renumbers its node.",
+        "S41: needed objects are never deleted";
 }
 
 impl Bug {

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use antfarm_model::{NodeNo, When};
+use antfarm_planted::{Bug, planted};
 
 use super::Carried;
 use super::difference::Pair;
@@ -88,7 +89,7 @@ impl Carried {
             }
             let is_outdated = precedes_change || (is_changed && options.approval().is_some());
             let is_reused = is_outdated && *scope != Scope::All && record.has_answers(node, &handled);
-            reused.extend(is_reused.then_some(node));
+            reused.extend((is_reused && !planted(Bug::RevisionReusesApproval)).then_some(node));
             handled.extend((options.action.is_some() && (is_reused || *scope == Scope::All)).then_some(node));
         }
         reused

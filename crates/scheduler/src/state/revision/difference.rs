@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
 use antfarm_model::{Action, Dependency, ForEach, Input, NodeFiles, NodeNo, Reference};
+use antfarm_planted::{Bug, planted};
 
 use super::Renumbering;
 use crate::state::{RetryReason, Shape};
@@ -89,7 +90,9 @@ impl<'a> Pair<'a> {
     fn has_same_arguments(self) -> bool {
         let [Some(old), Some(new)] = self.both(Shape::node) else { return false };
         let [before, now] = self.both(|shape, node| shape.control(node).map_or(&[][..], |it| &it.placeholders));
-        old.json() == new.json() && before == now && self.are_same_references(old.references(), new.references())
+        (old.json() == new.json() || planted(Bug::RevisionKeepsStaleResult))
+            && before == now
+            && self.are_same_references(old.references(), new.references())
     }
 
     /// Two literal lists count as the same, because their instances are matched one by one.

@@ -38,4 +38,6 @@ pub(crate) use resources::{Allocation, Grant, GrantedStart, Reserved};
 pub(crate) use responses::metric;
 pub(crate) use restores::{Clusters, Restored};
 pub(crate) use schedule::{SCHEDULED_CLEANUP, ScheduleEnd, ScheduleEvent, ScheduleHistory, Skip};
-pub(crate) use workflow::{InstanceEnd, Items, RunEnd, Step, When, Workflow, WorkflowEvent, WorkflowHistory};
+pub(crate) use workflow::{
+    Document, Edits, InstanceEnd, Items, Revision, RunEnd, Step, When, Workflow, WorkflowEvent, WorkflowHistory,
+};

@@ -8,6 +8,7 @@ mod operator_context;
 mod programs;
 mod request;
 pub(crate) mod resources;
+mod revisions;
 mod schedule_operator;
 mod submitted;
 mod workflow_operator;

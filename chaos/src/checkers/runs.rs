@@ -3,13 +3,16 @@
 //! The child of a sub-graph node counts as a run of its own, so every check applies at every depth.
 
 mod expected;
+mod revised;
+
+use std::collections::BTreeMap;
 
 use serde_json::Value;
 
 use super::Violation;
 use crate::history::{
-    Evidence, InstanceEnd, Items, Line, LineKind, Outcome, RunEnd, Step, Workflow, WorkflowHistory, is_within, name_in,
-    path_of,
+    Document, Evidence, InstanceEnd, Items, Line, LineKind, Outcome, RunEnd, Step, Workflow, WorkflowHistory,
+    is_within, name_in, path_of,
 };
 pub(super) use expected::Cancel;
 
@@ -21,7 +24,8 @@ pub(super) struct Run<'a> {
     pub(super) cancel: Option<Cancel>,
     /// The run's number as the operator counted it, from 1.
     pub(super) number: u32,
-    pub(super) from: Option<&'a str>,
+    /// The nodes that run again with all that follows them: the request's `from`, and what its revision changes.
+    pub(super) from: &'a [&'a str],
     pub(super) previous: Option<&'a RunEnd>,
     pub(super) end: &'a RunEnd,
     /// The ledger lines of this run and earlier runs, in ledger order.
@@ -48,7 +52,11 @@ pub(super) fn check_each(
             let lines: &Vec<_> =
                 &evidence.ledger.iter().filter(|line| line.graph == *id && line.fence <= end.index).collect();
             let cancel = (end.state == "cancelled").then(|| cancel(evidence, id, previous, end));
-            let (spec, from) = (&workflow.spec, run.from.as_deref());
+            let document = workflow.document(number);
+            let changed = previous.filter(|_| run.is_revised);
+            let changed = changed.map(|previous| revised::starts(workflow.document(number - 1), document, previous));
+            let from: &Vec<_> = &changed.into_iter().flatten().chain(run.from.as_deref()).collect();
+            let spec = &document.spec;
             Run { history: workflow, spec, parent: None, cancel, number, from, previous, end, lines }
                 .visit(&check)
                 .map_err(|error| Violation::new(property, format!("run {number} of {id}: {error}")))?;
@@ -73,7 +81,9 @@ impl<'a> Run<'a> {
     fn visit(&self, check: &impl Fn(&Run<'_>) -> anyhow::Result<()>) -> anyhow::Result<()> {
         check(self)?;
         for (step, instance) in self.instances() {
-            let Some(child) = self.history.children.iter().find(|child| child.parent == instance.id) else { continue };
+            let Some(child) = self.document().children.iter().find(|child| child.parent == instance.id) else {
+                continue;
+            };
             if self.end.has_child(instance) && !self.has_kept_child(step, instance) {
                 Run { spec: &child.spec, parent: Some(Parent { run: self, step, instance }), ..*self }.visit(check)?;
             }
@@ -81,14 +91,22 @@ impl<'a> Run<'a> {
         Ok(())
     }
 
+    pub(super) fn document(&self) -> &'a Document {
+        self.history.document(self.number)
+    }
+
     /// Whether a child is unchanged since an earlier run, in which it was checked.
     fn has_kept_child(&self, step: &Step, parent: &InstanceEnd) -> bool {
         let prefix = name_in(&parent.id, "");
         let content = |end: &'a RunEnd| {
             let own = end.instances.iter().filter(|one| one.id == parent.id || one.id.starts_with(&prefix));
-            own.map(|one| (one, end.results.get(&one.id))).collect::<Vec<_>>()
+            own.map(|one| (&one.id, (one, end.results.get(&one.id)))).collect::<BTreeMap<_, _>>()
         };
-        step.is_done(parent) && !self.has_started(step, parent) && self.previous.map(content) == Some(content(self.end))
+        let is_changed = self.from.iter().any(|from| from.starts_with(&prefix));
+        step.is_done(parent)
+            && !is_changed
+            && !self.has_started(step, parent)
+            && self.previous.map(content) == Some(content(self.end))
     }
 
     /// The instances with their nodes, without those of children.

@@ -154,7 +154,7 @@ mod tests {
             What::Invoke {
                 op: 2,
                 queen: 1,
-                call: Call::Retry { graph: "g".into(), run: 1, from: None, confirmed: false },
+                call: Call::Retry { graph: "g".into(), run: 1, from: None, confirmed: false, revision: None },
             },
         ];
         assert!(super::check(&watched(history.clone())).is_ok());

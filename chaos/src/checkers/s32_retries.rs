@@ -1,4 +1,5 @@
 //! S32: a retry keeps succeeded results and idempotency keys, reruns the rest, and starts at most one run.
+//! A revision also reruns what it changes and all that follows, and nothing else.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Debug;
@@ -109,13 +110,25 @@ fn check_last_runs(evidence: &Evidence) -> anyhow::Result<()> {
 }
 
 fn check_step(evidence: &Evidence, run: &Run<'_>, previous: &RunEnd, step: &Step) -> anyhow::Result<()> {
+    for (_, args) in run.arguments(step) {
+        let version = args["version"].as_u64().unwrap_or(0);
+        ensure!(
+            version == u64::from(step.edits.arguments),
+            "{} has the arguments of another revision: {args}",
+            step.id
+        );
+    }
     if run.is_requested(step) {
-        ensure!(run.result_fences(&step.id).all(|fence| run.has(fence)), "{} kept a result despite from", step.id);
+        ensure!(
+            run.result_fences(&step.id).all(|fence| run.has(fence)),
+            "{} kept a result despite from or a change before it",
+            step.id
+        );
         return Ok(());
     }
     for before in previous.instances_of(&step.id) {
         let (id, now) = (&before.id, run.end.instances.iter().find(|now| now.id == before.id));
-        let contains_from = run.from.is_some_and(|from| from.starts_with(&name_in(id, "")));
+        let contains_from = run.from.iter().any(|from| from.starts_with(&name_in(id, "")));
         if step.is_done(before) && !run.is_reevaluated(step) && !contains_from {
             let kept = now == Some(before) && run.end.results.get(id) == previous.results.get(id);
             let ran = run.has_started(step, before);

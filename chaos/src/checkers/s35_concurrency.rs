@@ -15,7 +15,8 @@ const PROPERTY: &str = "S35 concurrency limits";
 pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
     let is_capped = |line: &&Line| evidence.tool(&line.graph, &line.node) == Some(&Tool::Capped);
     at_most(MAX_CONCURRENT, "max_concurrent", evidence.ledger.iter().filter(is_capped))?;
-    let workflows = evidence.workflows.iter().map(|(id, it)| (id, it.spec.flow.and_then(|flow| flow.max_parallel)));
+    let workflows =
+        evidence.workflows.iter().map(|(id, it)| (id, it.submitted().flow.and_then(|flow| flow.max_parallel)));
     for (id, most) in evidence.graphs.iter().map(|(id, graph)| (id, graph.max_parallel)).chain(workflows) {
         if let Some(most) = most {
             at_most(most as usize, "max_parallel", evidence.ledger.iter().filter(|line| line.graph == *id))?;

@@ -32,10 +32,10 @@ pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
 fn check_names(run: &Run<'_>) -> anyhow::Result<()> {
     let mut ids = BTreeSet::new();
     for one in &run.end.instances {
-        ensure!(run.history.step(&one.node).is_some(), "{} is in no submitted graph", one.id);
+        ensure!(run.document().step(&one.node).is_some(), "{} is in no submitted graph", one.id);
         ensure!(ids.insert(&one.id), "{} exists twice", one.id);
     }
-    for child in run.history.children.iter().filter(|child| ids.contains(&name_in(&child.parent, RESULT_NODE))) {
+    for child in run.document().children.iter().filter(|child| ids.contains(&name_in(&child.parent, RESULT_NODE))) {
         ensure!(ids.contains(&child.parent), "{} has a child, but does not exist", child.parent);
     }
     Ok(())

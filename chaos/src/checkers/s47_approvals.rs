@@ -1,5 +1,5 @@
 //! S47: an approval ends by one answer from an entitled token, after its dependencies. An early answer is kept, and a
-//! retry asks again after a rejection or if it repeats what was approved.
+//! retry asks again after a rejection or if it repeats what was approved. No changed work runs under an earlier answer.
 
 use std::collections::BTreeMap;
 
@@ -8,13 +8,14 @@ use serde_json::Value;
 
 use super::Violation;
 use super::runs::{Run, check_each};
-use crate::history::{Call, Evidence, InstanceEnd, Outcome, Step};
+use crate::history::{Call, Evidence, InstanceEnd, Line, Outcome, Step, is_within, name_in};
 
 const PROPERTY: &str = "S47 approvals";
 
 pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
     check_responses(evidence).map_err(|error| Violation::new(PROPERTY, error.to_string()))?;
     check_each(evidence, PROPERTY, |run| {
+        run.spec.steps.iter().try_for_each(|step| check_work(evidence, run, step))?;
         let mut approvals = run.instances().filter(|(step, _)| step.is_approval());
         approvals
             .try_for_each(|(step, one)| run.check_not_dropped(step).and_then(|()| check_end(evidence, run, step, one)))
@@ -28,6 +29,29 @@ fn check_responses(evidence: &Evidence) -> anyhow::Result<()> {
         ensure!(is_entitled, "{graph}/{node} accepted an answer from a token that it does not name");
         let first = *accepted.entry((graph, node, run)).or_insert(value);
         ensure!(first == value, "{graph}/{node} accepted both {first:?} and {value:?} in run {run}");
+    }
+    Ok(())
+}
+
+/// Checks that each program of a node or its children that started in this run is the work that the answers before the
+/// node were given for, unless a revision since then has bypassed approvals.
+fn check_work(evidence: &Evidence, run: &Run<'_>, step: &Step) -> anyhow::Result<()> {
+    let ancestors = run.spec.ancestors(step);
+    for op in evidence.ops.iter().filter(|_| run.number > 1) {
+        let Call::Answer { graph, node: approval, run: answered, value: Some(value), .. } = &op.call else { continue };
+        let is_in_force = *graph == run.spec.id
+            && *answered < run.number
+            && run.end.results.get(approval).is_some_and(|result| result == value)
+            && ancestors.iter().any(|before| is_within(&name_in(approval, ""), before));
+        let since = || run.history.runs.iter().take(run.number as usize).skip(*answered as usize);
+        if !is_in_force || since().any(|it| it.bypasses_approvals) {
+            continue;
+        }
+        for Line { node, .. } in run.starts(&step.id) {
+            let is_same =
+                run.history.document(*answered).work(node) == run.document().work(node) && !run.has_new_code();
+            ensure!(is_same, "{node} has changed, and ran under the answer that {approval} got in run {answered}");
+        }
     }
     Ok(())
 }

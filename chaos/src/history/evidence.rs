@@ -109,7 +109,7 @@ impl Evidence {
             return Some((graph, *cleanup));
         }
         let Call::Cancel { graph } = call else { return None };
-        Some((graph, self.workflows.get(graph).and_then(|it| it.spec.flow).is_some_and(|flow| flow.cleans_up)))
+        Some((graph, self.workflows.get(graph).and_then(|it| it.submitted().flow).is_some_and(|flow| flow.cleans_up)))
     }
 
     /// Whether an operator requested the deletion of a graph.

@@ -20,7 +20,7 @@ use super::graph::GraphSpec;
 use super::resources::Allocation;
 use super::restores::Restored;
 use super::schedule::ScheduleEvent;
-use super::workflow::{Workflow, WorkflowEvent};
+use super::workflow::{Revision, Workflow, WorkflowEvent};
 
 /// One observation, with its time and author.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -289,6 +289,8 @@ pub(crate) enum Call {
         run: u32,
         from: Option<String>,
         confirmed: bool,
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        revision: Option<Revision>,
     },
     /// Submits a different graph under an id that is already in use.
     Conflict {
@@ -328,7 +330,12 @@ pub(crate) enum Call {
 impl Call {
     /// The bundle that this call needs, if any.
     pub(crate) fn bundle(&self) -> Option<usize> {
-        if let Self::SubmitWorkflow { workflow } = self { workflow.bundle } else { None }
+        let (Self::SubmitWorkflow { workflow } | Self::Retry { revision: Some(Revision { spec: workflow, .. }), .. }) =
+            self
+        else {
+            return None;
+        };
+        workflow.bundle
     }
 
     /// The id of the graph that this call submits, if any.

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use antfarm_model::OnDeadline;
 use serde::{Deserialize, Serialize};
-use serde_json::{Map, Value, json};
+use serde_json::{Value, json};
 
 use super::files::FileSet;
 use super::flow::{Child, GraphFlow, RESULT_NODE, StepFlow, is_within, name_in};
@@ -13,7 +13,10 @@ use super::record::{Record, What};
 use crate::work::files::output_directory;
 
 /// The timeout of a node with files. Its program needs much less, and its transfers often take longer.
-const TIMEOUT_WITH_FILES: &str = "1500ms";
+const TIMEOUT_WITH_FILES_MS: u32 = 1_500;
+
+/// The timeout of another node whose settings were edited. It never passes.
+const LONG_TIMEOUT_MS: u32 = 3_600_000;
 
 /// A graph that can use `for_each`, `when` and relative deadlines, and so needs feature level 2.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -27,6 +30,9 @@ pub(crate) struct Workflow {
     /// Set if the workflow uses the features of level 3.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) flow: Option<GraphFlow>,
+    /// Whether the document lists the nodes in the order of `steps`. Otherwise they are in the order of their names.
+    #[serde(default)]
+    pub(crate) is_listed: bool,
     pub(crate) steps: Vec<Step>,
 }
 
@@ -47,6 +53,24 @@ pub(crate) struct Step {
     pub(crate) deadline_ms: Option<u64>,
     #[serde(default)]
     pub(crate) flow: StepFlow,
+    #[serde(default)]
+    pub(crate) edits: Edits,
+}
+
+/// The runs after which a revision last changed a node; 0 if none has.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Edits {
+    /// The node gets this as `args.version`.
+    pub(crate) arguments: u32,
+    /// This is added to the node's timeout.
+    pub(crate) settings: u32,
+}
+
+/// The new document in a request to continue a workflow.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Revision {
+    pub(crate) spec: Workflow,
+    pub(crate) bypasses_approvals: bool,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -82,6 +106,8 @@ pub(crate) enum WorkflowEvent {
     Retrying {
         from: Option<String>,
         confirmed: bool,
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        revision: Option<Revision>,
     },
     /// The cluster accepted a request to retry the run `retried`, and responded with the current `run`.
     Retried {
@@ -93,6 +119,8 @@ pub(crate) enum WorkflowEvent {
     /// The cluster was at feature level 3 before the first submission, so a `for_each` item must keep its idempotency
     /// key even if its position in the list changes.
     KeysFollowItems,
+    /// The cluster was at feature level 4 before the first submission, so a kept result lets nothing overtake a guard.
+    RetriesObeyGuards,
     /// The operator listed and read all outputs of an instance, after the run had finished and before the next.
     Downloaded {
         run: u32,
@@ -130,15 +158,24 @@ pub(crate) struct InstanceEnd {
     pub(crate) attempts: u32,
 }
 
-/// A workflow's definition and its recorded runs.
+/// One revision of a workflow, with the children that it can start.
 #[derive(Debug)]
-pub(crate) struct WorkflowHistory {
+pub(crate) struct Document {
     pub(crate) spec: Workflow,
     pub(crate) children: Vec<Child>,
+}
+
+/// A workflow's definitions and its recorded runs.
+#[derive(Debug)]
+pub(crate) struct WorkflowHistory {
+    /// The submitted document, and then each revision that was requested.
+    documents: Vec<Document>,
     /// The runs that were requested. Only the last run can be unfinished or refused.
     pub(crate) runs: Vec<Run>,
     /// Whether the operator requested the deletion of the graph.
     pub(crate) may_be_deleted: bool,
+    /// Whether all its retries were planned at feature level 4.
+    pub(crate) obeys_guards: bool,
 }
 
 #[derive(Debug, Default)]
@@ -147,6 +184,12 @@ pub(crate) struct Run {
     pub(crate) from: Option<String>,
     /// Whether a request to start this run allowed irrevocable nodes to run again.
     pub(crate) confirmed: bool,
+    /// The position of the run's document in the workflow's history.
+    document: usize,
+    /// Whether the run began with a new document.
+    pub(crate) is_revised: bool,
+    /// Whether a request to start this run allowed changed work under earlier answers.
+    pub(crate) bypasses_approvals: bool,
     /// The finished run, and the record time at which the operator read it.
     pub(crate) end: Option<(u64, RunEnd)>,
 }
@@ -166,8 +209,12 @@ impl Workflow {
 
     /// The fields that a graph and a sub-graph share.
     pub(super) fn body(&self, has_files: bool, is_child: bool) -> Value {
-        let nodes: Map<_, _> =
-            self.steps.iter().map(|step| (step.id.clone(), step.document(self, has_files, is_child))).collect();
+        let nodes = self.steps.iter().map(|step| (step.id.clone(), step.document(self, has_files, is_child)));
+        let with_id = |(id, mut node): (String, Value)| {
+            node["id"] = id.into();
+            node
+        };
+        let nodes: Value = if self.is_listed { nodes.map(with_id).collect() } else { nodes.collect() };
         let on_failure = if self.fail_graph { "fail_graph" } else { "continue" };
         json!({"on_failure": on_failure, "on_deadline": self.on_deadline, "nodes": nodes})
     }
@@ -202,7 +249,7 @@ impl Step {
         self.when != When::Success && self.after.is_empty()
     }
 
-    /// Whether the node has outputs if its workflow has files. A `when: always` node has no successors.
+    /// Whether the node has outputs if its workflow has files.
     pub(crate) fn has_outputs(&self) -> bool {
         self.when != When::Always && !self.is_approval()
     }
@@ -214,6 +261,9 @@ impl Step {
 
     fn args(&self, is_in_child: bool) -> Value {
         let mut args = json!({"failing_attempts": self.failing_attempts});
+        if self.edits.arguments > 0 {
+            args["version"] = self.edits.arguments.into();
+        }
         if self.when == When::Failure {
             args["input"] = json!({"$failures": ""});
         } else if let Some(input) = &self.input {
@@ -259,8 +309,11 @@ impl Step {
         if let Some(producer) = &self.flow.import {
             node["inputs"] = json!([producer]);
         }
+        if self.is_program() && (has_files || self.edits.settings > 0) {
+            let ms = if has_files { TIMEOUT_WITH_FILES_MS } else { LONG_TIMEOUT_MS };
+            node["timeout"] = format!("{}ms", ms + self.edits.settings).into();
+        }
         if has_files && self.is_program() {
-            node["timeout"] = TIMEOUT_WITH_FILES.into();
             let inputs: Vec<_> = self.after.iter().filter(|id| graph.step(id).is_some_and(Self::has_outputs)).collect();
             if !inputs.is_empty() {
                 node["inputs"] = json!(inputs);
@@ -293,34 +346,9 @@ impl RunEnd {
     }
 }
 
-impl WorkflowHistory {
-    /// All workflows of a history, by id.
-    pub(super) fn all(records: &[Record]) -> BTreeMap<String, Self> {
-        let mut all = BTreeMap::new();
-        for record in records {
-            let What::Workflow { graph, event } = &record.what else { continue };
-            let requested = || Run { requested_at_us: record.at_us, ..Run::default() };
-            if let WorkflowEvent::Submitting(spec) = event {
-                let (children, runs) = (spec.children(), vec![requested()]);
-                all.insert(graph.clone(), Self { spec: spec.clone(), children, runs, may_be_deleted: false });
-            }
-            let Some(Self { runs, may_be_deleted, .. }) = all.get_mut(graph) else { continue };
-            if matches!(event, WorkflowEvent::Retrying { .. }) && runs.iter().all(|run| run.end.is_some()) {
-                runs.push(requested());
-            }
-            let Some(run) = runs.last_mut() else { continue };
-            match event {
-                WorkflowEvent::Retrying { from, confirmed } => (run.from, run.confirmed) = (from.clone(), *confirmed),
-                WorkflowEvent::Finished(end) => run.end = Some((record.at_us, end.clone())),
-                WorkflowEvent::Deleting => *may_be_deleted = true,
-                WorkflowEvent::Submitting(_)
-                | WorkflowEvent::Retried { .. }
-                | WorkflowEvent::KeysFollowItems
-                | WorkflowEvent::Downloaded { .. }
-                | WorkflowEvent::FilesGone { .. } => {}
-            }
-        }
-        all
+impl Document {
+    pub(crate) fn new(spec: &Workflow) -> Self {
+        Self { spec: spec.clone(), children: spec.children() }
     }
 
     /// The workflow, and then each child that it can start.
@@ -333,10 +361,78 @@ impl WorkflowHistory {
         self.graphs().find_map(|graph| graph.step(node))
     }
 
+    /// What tells a node's work from that in another revision: the versions of the arguments around it, and its own.
+    pub(crate) fn work(&self, node: &str) -> Vec<u32> {
+        names_around(node).filter_map(|name| Some(self.step(name)?.edits.arguments)).collect()
+    }
+}
+
+/// The prefixes of a node's full name, shortest first.
+fn names_around(node: &str) -> impl Iterator<Item = &str> {
+    node.match_indices('.').map(|(dot, _)| &node[..dot]).chain([node])
+}
+
+impl WorkflowHistory {
+    /// All workflows of a history, by id.
+    pub(super) fn all(records: &[Record]) -> BTreeMap<String, Self> {
+        let mut all = BTreeMap::new();
+        for record in records {
+            let What::Workflow { graph, event } = &record.what else { continue };
+            let requested = || Run { requested_at_us: record.at_us, ..Run::default() };
+            if let WorkflowEvent::Submitting(spec) = event {
+                let (documents, runs) = (vec![Document::new(spec)], vec![requested()]);
+                all.insert(graph.clone(), Self { documents, runs, may_be_deleted: false, obeys_guards: false });
+            }
+            let Some(Self { documents, runs, may_be_deleted, obeys_guards }) = all.get_mut(graph) else { continue };
+            if matches!(event, WorkflowEvent::Retrying { .. }) && runs.iter().all(|run| run.end.is_some()) {
+                runs.push(Run { document: documents.len() - 1, ..requested() });
+            }
+            let Some(run) = runs.last_mut() else { continue };
+            match event {
+                WorkflowEvent::Retrying { from, confirmed, revision } => {
+                    (run.from, run.confirmed) = (from.clone(), *confirmed);
+                    if let Some(Revision { spec, bypasses_approvals }) = revision {
+                        documents.extend((documents[run.document].spec != *spec).then(|| Document::new(spec)));
+                        (run.document, run.is_revised) = (documents.len() - 1, true);
+                        run.bypasses_approvals = *bypasses_approvals;
+                    }
+                }
+                WorkflowEvent::RetriesObeyGuards => *obeys_guards = true,
+                WorkflowEvent::Finished(end) => run.end = Some((record.at_us, end.clone())),
+                WorkflowEvent::Deleting => *may_be_deleted = true,
+                WorkflowEvent::Submitting(_)
+                | WorkflowEvent::Retried { .. }
+                | WorkflowEvent::KeysFollowItems
+                | WorkflowEvent::Downloaded { .. }
+                | WorkflowEvent::FilesGone { .. } => {}
+            }
+        }
+        all
+    }
+
+    pub(crate) fn submitted(&self) -> &Workflow {
+        &self.documents[0].spec
+    }
+
+    /// The document of a run, which counts from 1. A run that was never requested has the latest.
+    pub(crate) fn document(&self, run: u32) -> &Document {
+        &self.documents[self.runs.get(run as usize - 1).map_or(self.documents.len() - 1, |run| run.document)]
+    }
+
+    /// The graphs and children of all revisions.
+    pub(crate) fn graphs(&self) -> impl Iterator<Item = &Workflow> {
+        self.documents.iter().flat_map(Document::graphs)
+    }
+
+    /// Looks up a node at any depth by its full name, in the first revision that has it. Later ones change only its
+    /// `edits` and `failing_attempts`.
+    pub(crate) fn step(&self, node: &str) -> Option<&Step> {
+        self.documents.iter().find_map(|document| document.step(node))
+    }
+
     /// The nodes whose children contain this node, outermost first, and then the node itself.
     pub(crate) fn around(&self, node: &str) -> impl Iterator<Item = &Step> {
-        let names = node.match_indices('.').map(|(dot, _)| &node[..dot]).chain([node]);
-        names.filter_map(|name| self.step(name))
+        names_around(node).filter_map(|name| self.step(name))
     }
 
     /// Whether the node has `when: always`, or is inside such a node.

@@ -32,6 +32,7 @@ pub(super) enum Feature {
     Flows,
     Resources,
     HalfBroken,
+    Revisions,
 }
 
 /// Each feature, with the percentage of seeds that draw it. Append new features, so that existing seeds keep their
@@ -60,6 +61,7 @@ const SHARES: &[(Feature, u64)] = &[
     (Feature::Flows, 40),
     (Feature::Resources, 30),
     (Feature::HalfBroken, 40),
+    (Feature::Revisions, 40),
 ];
 
 /// A set of features.

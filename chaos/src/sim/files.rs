@@ -23,11 +23,11 @@ use super::collector::Collector;
 use super::features::Feature;
 use super::harness::Harness;
 use super::network::Host;
-use super::operator_context::SimulatedContext;
 use super::plan::Plan;
+use super::workflows::operator;
 use super::world::FORAGER_HOSTS;
 use crate::random::Random;
-use crate::work::{FILE_PROGRAMS, PROGRAMS, WorkflowOperator};
+use crate::work::{FILE_PROGRAMS, PROGRAMS};
 pub(super) use archive::archive_under_faults;
 pub(super) use directory::WorkingDirectory;
 pub(super) use faults::add_to;
@@ -118,8 +118,7 @@ pub(super) fn start(harness: &Harness, plan: &Plan) {
     harness.clients.spawn(Box::pin(sample_outputs(harness.clone(), files.store.clone())));
     let mut random = Random::new(plan.seed ^ 0xf11e5);
     for number in OPERATORS {
-        let context = SimulatedContext::new(harness, format!("operator-{number}"));
-        let operator = WorkflowOperator::new(context, random.next()).with_files();
+        let operator = operator(harness, plan, number, random.next()).with_files();
         harness.clients.spawn(Box::pin(operator.work(number, harness.first_number())));
     }
 }

@@ -9,10 +9,10 @@ use tokio::time::sleep;
 
 use super::features::Feature;
 use super::harness::{Harness, TIMEOUT, http_request};
-use super::operator_context::SimulatedContext;
 use super::plan::Plan;
+use super::workflows::operator;
 use crate::random::Random;
-use crate::work::{FlowSetup, WorkflowOperator, answer};
+use crate::work::{FlowSetup, answer};
 
 /// The numbers of the operators. They follow those of the operators with files.
 const OPERATORS: [u64; 2] = [7, 8];
@@ -36,8 +36,7 @@ pub(super) fn start(harness: &Harness, plan: &Plan) {
             has_resources: plan.has(Feature::Resources),
             has_level_4: plan.old_queens == 0,
         };
-        let context = SimulatedContext::new(harness, format!("operator-{number}"));
-        let operator = WorkflowOperator::new(context, random.next()).with_flows(setup);
+        let operator = operator(harness, plan, number, random.next()).with_flows(setup);
         let operator = if !is_first && harness.files.is_some() { operator.with_files() } else { operator };
         harness.clients.spawn(Box::pin(operator.work(number, harness.first_number())));
     }

@@ -12,6 +12,7 @@ use super::run::Finished;
 use super::world::{MODEL_SLOTS, PREFETCH};
 use crate::history::{
     Evidence, FaultKind, ForagerSeen, Goal, Line, LineKind, ObjectEvent, Tool, What, When, WorkflowEvent,
+    WorkflowHistory,
 };
 use flows::{FLOW_EVENTS, flow_events};
 use resources::{RESOURCE_EVENTS, resource_events};
@@ -22,7 +23,7 @@ const ENOUGH_SEEDS: u64 = 50;
 /// The minimum number of seeds for the pair coverage check. The rarest pairs occur in about 1 % of the seeds.
 const ENOUGH_SEEDS_FOR_PAIRS: u64 = 1_000;
 
-const FEATURES: [&str; 9] = [
+const FEATURES: [&str; 11] = [
     "expansions",
     "empty lists",
     "handlers run",
@@ -32,6 +33,8 @@ const FEATURES: [&str; 9] = [
     "with from",
     "confirmed",
     "after a cancel",
+    "revisions",
+    "revisions that kept a result",
 ];
 
 const FILE_EVENTS: [&str; 6] =
@@ -222,10 +225,12 @@ pub(super) fn used(finished: &Finished) -> Features {
             used = used.with(foragers.iter().any(has_prefetched).then_some(Feature::Prefetch));
         }
     }
+    let mut runs = evidence.workflows.values().flat_map(|workflow| &workflow.runs);
+    used = used.with(runs.any(|run| run.is_revised && run.end.is_some()).then_some(Feature::Revisions));
     used = used.with(evidence.allocations().next().map(|_| Feature::Resources));
     for change in evidence.log.changes().filter(|change| change.state == "assigned") {
         let is_limited = matches!(evidence.tool(change.graph, change.node), Some(Tool::Capped | Tool::Paced));
-        let spec = evidence.workflows.get(change.graph).map(|it| &it.spec);
+        let spec = evidence.workflows.get(change.graph).map(WorkflowHistory::submitted);
         let is_workflow = spec.is_some_and(|spec| spec.bundle.is_none() && spec.flow.is_none());
         used = used.with(spec.and_then(|spec| spec.flow).map(|_| Feature::Flows));
         used = used.with(is_limited.then_some(Feature::Limits));
@@ -253,7 +258,7 @@ fn features(evidence: &Evidence) -> [usize; FEATURES.len()] {
             let Some((_, end)) = &run.end else { continue };
             let lines =
                 evidence.ledger.iter().filter(|line| line.graph == *id && workflow.run_at(line.fence) == position);
-            let mut ran = lines.filter_map(|line| workflow.spec.step(&line.node));
+            let mut ran = lines.filter_map(|line| workflow.submitted().step(&line.node));
             let occurred = [
                 ran.clone().any(|step| step.for_each.is_some()),
                 end.results.values().any(|result| result.as_array().is_some_and(Vec::is_empty)),
@@ -264,6 +269,13 @@ fn features(evidence: &Evidence) -> [usize; FEATURES.len()] {
                 run.from.is_some(),
                 run.confirmed,
                 previous.replace(end.state.as_str()) == Some("cancelled"),
+                run.is_revised,
+                run.is_revised
+                    && end
+                        .results
+                        .values()
+                        .filter_map(|it| it["fence"].as_u64())
+                        .any(|it| workflow.run_at(it) < position),
             ];
             counts.iter_mut().zip(occurred).for_each(|(count, occurred)| *count += usize::from(occurred));
         }

@@ -28,7 +28,7 @@ use super::report::Report;
 use super::run::Operators;
 use super::verdict::{Verdict, judge};
 use super::{budget, closing, upgrade, workflows};
-use crate::history::{Call, Restored, What, WorkflowEvent};
+use crate::history::{Call, Clusters, Evidence, Restored, What, Workflow, WorkflowEvent};
 use crate::random::Random;
 pub(super) use backups::Backups;
 use rebuild::Source;
@@ -160,8 +160,12 @@ impl Restorer<'_> {
     /// Hands the restored graphs to the new clients. Those clients do not learn of graphs that the restore lost, so
     /// they never resubmit such a graph.
     fn take_over(&mut self, restored: &Restored) {
-        let mut seen = BTreeSet::new();
-        for record in self.harness.collector.records() {
+        let (mut seen, records) = (BTreeSet::new(), self.harness.collector.records());
+        // Only this cluster's own history tells which revisions its backup holds.
+        let has_revisions = self.plan.has(Feature::Revisions);
+        let clusters = has_revisions.then(|| Clusters::of(&Evidence::new(records.clone(), Vec::new()))).flatten();
+        let inherited = clusters.as_ref().and_then(|clusters| clusters.each.last());
+        for record in records {
             if let What::Invoke { call: Call::Submit { graph }, .. } = record.what {
                 if restored.runs.contains_key(&graph.id) && seen.insert(graph.id.clone()) {
                     let mut known = self.harness.submitted();
@@ -171,9 +175,17 @@ impl Restorer<'_> {
             } else if let What::Workflow { graph, event: WorkflowEvent::Submitting(spec) } = record.what
                 && restored.paused.contains(&graph)
             {
-                workflows::adopt(&self.harness, spec, restored.runs[&graph], self.random.next());
+                let run = restored.runs[&graph];
+                let current = inherited.map_or(&spec, |it| &it.workflows[&graph].document(run).spec).clone();
+                self.adopt(spec, current, run);
             }
         }
+    }
+
+    /// Starts an operator for a workflow whose run `run` is unfinished, and has the document `current`.
+    fn adopt(&mut self, submitted: Workflow, current: Workflow, run: u32) {
+        let operator = workflows::operator(&self.harness, self.plan, &submitted.id, self.random.next());
+        self.harness.clients.spawn(Box::pin(operator.adopt(submitted, current, run)));
     }
 
     /// Resumes the paused graphs and then the schedules. Attempts from the previous cluster may still be running.

@@ -67,7 +67,7 @@ fn slow_links_and_disks_at_the_supported_limits_violate_no_property() {
 fn twenty_seeds_together_exercise_every_workflow_feature() {
     let mut total = super::report::Report::default();
     let complete = (0..20).any(|seed| {
-        match judge(&short_with(seed, [Feature::Workflows])) {
+        match judge(&short_with(seed, [Feature::Workflows, Feature::Revisions])) {
             Verdict::Sound(report) => total.add(&report),
             Verdict::Violated(violated) => panic!("seed {seed}: {:?}", violated.what),
         }
@@ -203,7 +203,7 @@ fn regression_seeds_have_no_violations() {
 
 #[test]
 fn a_leader_that_is_about_to_hand_over_does_not_lose_a_live_forager() {
-    assert_sound(&Plan::of(958), "seed 958 is mended");
+    assert_sound(&Plan::with_features(958, Features::draw(958).without([Feature::Revisions])), "seed 958 is mended");
 }
 
 #[test]

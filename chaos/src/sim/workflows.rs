@@ -1,10 +1,11 @@
 //! Starts the operators of workflows.
 
+use std::fmt::Display;
+
 use super::features::Feature;
 use super::harness::Harness;
 use super::operator_context::SimulatedContext;
 use super::plan::Plan;
-use crate::history::Workflow;
 use crate::random::Random;
 use crate::work::WorkflowOperator;
 
@@ -13,14 +14,17 @@ const OPERATORS: u64 = 3;
 pub(super) fn start(harness: &Harness, plan: &Plan) {
     let mut random = Random::new(plan.seed ^ 0xf10e);
     for number in (1..=OPERATORS).filter(|_| plan.has(Feature::Workflows)) {
-        let operator =
-            WorkflowOperator::new(SimulatedContext::new(harness, format!("operator-{number}")), random.next());
+        let operator = operator(harness, plan, number, random.next());
         harness.clients.spawn(Box::pin(operator.work(number, harness.first_number())));
     }
 }
 
-/// Starts an operator for a workflow whose run `run` was unfinished in a backup.
-pub(super) fn adopt(harness: &Harness, spec: Workflow, run: u32, seed: u64) {
-    let operator = WorkflowOperator::new(SimulatedContext::new(harness, format!("operator-{}", spec.id)), seed);
-    harness.clients.spawn(Box::pin(operator.adopt(spec, run)));
+pub(super) fn operator(
+    harness: &Harness,
+    plan: &Plan,
+    name: impl Display,
+    seed: u64,
+) -> WorkflowOperator<SimulatedContext> {
+    let context = SimulatedContext::new(harness, format!("operator-{name}"));
+    WorkflowOperator::new(context, seed).with_revisions(plan.has(Feature::Revisions))
 }

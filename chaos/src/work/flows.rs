@@ -145,7 +145,7 @@ impl Draw<'_> {
     fn graph(&mut self, steps: Vec<Step>) -> Workflow {
         let policies = [OnDeadline::FailGraph, OnDeadline::SkipSuccessors, OnDeadline::Continue];
         let (fail_graph, on_deadline) = (self.random.percent(50), choose(&policies, self.random));
-        Workflow { id: String::new(), fail_graph, on_deadline, bundle: None, flow: None, steps }
+        Workflow { id: String::new(), fail_graph, on_deadline, bundle: None, flow: None, is_listed: false, steps }
     }
 
     fn approval(&mut self, after: &str) -> Step {

@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use super::files::bundle_digest;
-use crate::history::{Call, DecidedVerdict};
+use crate::history::{Call, DecidedVerdict, Revision};
 
 /// The path and body of the request. A read has no body.
 pub(crate) fn request(call: &Call, ledger: &str) -> (String, Option<Value>) {
@@ -13,7 +13,13 @@ pub(crate) fn request(call: &Call, ledger: &str) -> (String, Option<Value>) {
             let query = workflow.bundle.map(|bundle| format!("?bundle={}", bundle_digest(bundle)));
             (format!("/v1/graphs{}", query.unwrap_or_default()), Some(workflow.document()))
         }
-        Call::Retry { graph, run, from, confirmed } => {
+        Call::Retry { graph, run, from, confirmed, revision: Some(Revision { spec, bypasses_approvals }) } => {
+            let from = from.as_ref().map(|node| format!("&from={node}")).unwrap_or_default();
+            let bundle = spec.bundle.map(|bundle| format!("&bundle={}", bundle_digest(bundle))).unwrap_or_default();
+            let flags = format!("repeat_irrevocable={confirmed}&bypass_approvals={bypasses_approvals}");
+            (format!("/v1/graphs/{graph}/runs?run={run}&{flags}{from}{bundle}"), Some(spec.document()))
+        }
+        Call::Retry { graph, run, from, confirmed, revision: None } => {
             let request = json!({"run": run, "from": from, "repeat_irrevocable": confirmed});
             (format!("/v1/graphs/{graph}/retry"), Some(request))
         }

@@ -153,7 +153,9 @@ impl<S: OperatorContext> ScheduleOperator<S> {
             let read: Graph = self.call(&Call::Read { graph: graph.clone(), stale: false }).await?.json()?;
             if read.finished_at.is_some() {
                 // The retry is refused if it would overlap another run.
-                let _ = self.call(&Call::Retry { graph, run: read.run(), from: None, confirmed: false }).await;
+                let _ = self
+                    .call(&Call::Retry { graph, run: read.run(), from: None, confirmed: false, revision: None })
+                    .await;
             }
         }
         if let Some(graph) = latest("running").filter(|_| self.random.percent(60)) {

@@ -1,4 +1,4 @@
-//! An operator who submits workflows, cancels some, reads each finished run and retries it.
+//! An operator who submits workflows, cancels some, reads each finished run and retries or revises it.
 //!
 //! One operator owns each workflow and retries it only after reading it, so every fence belongs to a known run.
 
@@ -7,20 +7,22 @@ mod flow;
 
 use std::time::Duration;
 
-use antfarm_client::api::requests::RetryRequest;
 use antfarm_client::views::{GraphRetry, Node};
 use antfarm_client::{Answer, Ask, Client, ClientError, Page};
 use antfarm_model::FeatureLevel;
 use serde_json::Value;
 use tokio::time::sleep;
 
+use super::revisions::revise;
 use super::workflows::add_files;
 use super::{FlowSetup, OperatorContext, workflow};
-use crate::history::{Call, InstanceEnd, RunEnd, What, Workflow, WorkflowEvent};
+use crate::history::{Call, Document, InstanceEnd, Revision, RunEnd, What, Workflow, WorkflowEvent};
 use crate::random::Random;
 pub(crate) use flow::answer;
 
 const MAX_RUNS: u32 = 4;
+/// The percentage of finished runs that an operator with revisions continues with a new document.
+const REVISE_PERCENT: u64 = 65;
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 const MAX_CANCEL_DELAY_MS: u64 = 900;
 
@@ -36,6 +38,16 @@ pub(crate) struct WorkflowOperator<S> {
     flows: Option<FlowSetup>,
     /// Whether the operator has sent a pause, which may take effect at any later time.
     has_paused: bool,
+    /// Set if the operator revises workflows. A generator of its own keeps the other draws.
+    revisions: Option<Random>,
+}
+
+/// A request to continue a finished run.
+struct Continuation {
+    run: u32,
+    from: Option<String>,
+    confirmed: bool,
+    revision: Option<Revision>,
 }
 
 impl<S: OperatorContext> WorkflowOperator<S> {
@@ -48,6 +60,7 @@ impl<S: OperatorContext> WorkflowOperator<S> {
             has_files: false,
             flows: None,
             has_paused: false,
+            revisions: None,
         }
     }
 
@@ -56,10 +69,15 @@ impl<S: OperatorContext> WorkflowOperator<S> {
         Self { has_files: true, ..self }
     }
 
-    /// Takes over a workflow whose run `run` was unfinished in a backup.
-    pub(crate) async fn adopt(mut self, spec: Workflow, run: u32) {
-        self.graph.clone_from(&spec.id);
-        self.follow(&spec, run).await;
+    /// Makes the operator continue most finished runs with a new document, once the cluster is at feature level 4.
+    pub(crate) fn with_revisions(self, is_wanted: bool) -> Self {
+        Self { revisions: is_wanted.then(|| Random::with_name(self.random.clone().next(), "revisions")), ..self }
+    }
+
+    /// Takes over a workflow whose run `run`, which has the document `current`, was unfinished in a backup.
+    pub(crate) async fn adopt(mut self, submitted: Workflow, current: Workflow, run: u32) {
+        self.graph.clone_from(&submitted.id);
+        self.follow(&submitted, current, run).await;
     }
 
     /// Submits and operates workflows, numbering them from `submitted + 1`.
@@ -81,31 +99,39 @@ impl<S: OperatorContext> WorkflowOperator<S> {
     /// Submits a workflow, then waits for and retries its runs. Returns `None` if the operator abandons the workflow.
     async fn operate(&mut self, spec: &Workflow) -> Option<()> {
         self.record(WorkflowEvent::Submitting(spec.clone()));
-        if self.client.show_cluster().await.is_ok_and(|status| status.feature_level >= FeatureLevel::V3.0) {
+        let level = self.level().await;
+        if level >= Some(FeatureLevel::V3) {
             self.record(WorkflowEvent::KeysFollowItems);
         }
+        if level >= Some(FeatureLevel::V4) {
+            self.record(WorkflowEvent::RetriesObeyGuards);
+        }
         self.submit(spec).await?;
-        self.follow(spec, 1).await
+        self.follow(spec, spec.clone(), 1).await
+    }
+
+    async fn level(&self) -> Option<FeatureLevel> {
+        Some(FeatureLevel(self.client.show_cluster().await.ok()?.feature_level))
     }
 
     /// Reads and retries the runs of a submitted workflow, starting with the unfinished run `first`.
-    async fn follow(&mut self, spec: &Workflow, first: u32) -> Option<()> {
+    async fn follow(&mut self, submitted: &Workflow, mut spec: Workflow, first: u32) -> Option<()> {
         let mut previous = None;
         for run in first..=MAX_RUNS {
             if spec.flow.is_some() {
-                self.intervene(spec, run).await;
+                self.intervene(&spec, run).await;
             }
             if self.random.percent(15) {
                 sleep(Duration::from_millis(self.random.below(MAX_CANCEL_DELAY_MS))).await;
                 let _ = self.call(&Call::Cancel { graph: self.graph.clone() }).await; // the graph may have finished
             }
-            self.probe(spec).await;
+            self.probe(submitted).await;
             let end = self.wait().await?;
-            self.probe(spec).await;
+            self.probe(submitted).await;
             let has_succeeded = end.state == "succeeded";
             self.record(WorkflowEvent::Finished(end.clone()));
             if spec.bundle.is_some() {
-                self.download_outputs(spec, &end).await;
+                self.download_outputs(&spec, &end).await;
             }
             if let Some(request) = &previous {
                 self.send(request).await; // resend the previous retry, whose run number must make it a no-op
@@ -116,15 +142,27 @@ impl<S: OperatorContext> WorkflowOperator<S> {
                 let position = self.random.pick(spec.steps.len()).filter(|_| self.random.percent(35));
                 position.map(|position| spec.steps[position].id.clone())
             };
-            if run == MAX_RUNS || (has_succeeded && from.is_none()) {
+            let revised = self.draw_revision(&spec, &end).await;
+            if run == MAX_RUNS || (has_succeeded && from.is_none() && revised.is_none()) {
                 break;
             }
-            previous = Some(self.retry(RetryRequest { run: Some(run), from, repeat_irrevocable: false }).await?);
+            // Most revisions start only from what they change.
+            let from = from.filter(|_| revised.is_none() || self.random.percent(30));
+            spec = revised.clone().unwrap_or(spec);
+            let from = from.filter(|node| revised.is_none() || Document::new(&spec).step(node).is_some());
+            let revision = revised.map(|spec| Revision { spec, bypasses_approvals: false });
+            previous = Some(self.retry(Continuation { run, from, confirmed: false, revision }).await?);
         }
         if spec.bundle.is_some() {
             self.delete_sometimes().await;
         }
         Some(())
+    }
+
+    async fn draw_revision(&mut self, current: &Workflow, end: &RunEnd) -> Option<Workflow> {
+        let random = self.revisions.as_mut()?;
+        let revised = random.percent(REVISE_PERCENT).then(|| revise(current, end, random))?;
+        (self.level().await? >= FeatureLevel::V4).then_some(revised)
     }
 
     /// Submits a workflow, and keeps trying while the cluster is unavailable or at too low a feature level.
@@ -144,13 +182,17 @@ impl<S: OperatorContext> WorkflowOperator<S> {
     }
 
     /// Retries the workflow's finished run, and returns the request that was acknowledged.
-    async fn retry(&mut self, mut request: RetryRequest) -> Option<RetryRequest> {
-        self.record(WorkflowEvent::Retrying { from: request.from.clone(), confirmed: false });
-        if self.send(&request).await? == Response::ConfirmationRequired {
+    async fn retry(&mut self, mut request: Continuation) -> Option<Continuation> {
+        loop {
+            let (from, revision) = (request.from.clone(), request.revision.clone());
+            self.record(WorkflowEvent::Retrying { from, confirmed: request.confirmed, revision });
+            let Response::ConfirmationRequired { is_about_approvals } = self.send(&request).await? else { break };
             self.random.percent(75).then_some(())?;
-            request.repeat_irrevocable = true;
-            self.record(WorkflowEvent::Retrying { from: request.from.clone(), confirmed: true });
-            self.send(&request).await?;
+            let flag = match &mut request.revision {
+                Some(revision) if is_about_approvals => &mut revision.bypasses_approvals,
+                Some(_) | None => &mut request.confirmed,
+            };
+            assert!(!std::mem::replace(flag, true), "{} needs a confirmation that was given", self.graph);
         }
         if self.random.percent(30) {
             self.send(&request).await;
@@ -159,21 +201,24 @@ impl<S: OperatorContext> WorkflowOperator<S> {
     }
 
     /// Sends a retry request until it gets a definite response. Returns `None` if work stops first.
-    async fn send(&mut self, request: &RetryRequest) -> Option<Response> {
+    async fn send(&mut self, request: &Continuation) -> Option<Response> {
+        let &Continuation { run, ref from, confirmed, ref revision } = request;
+        let call =
+            Call::Retry { graph: self.graph.clone(), run, from: from.clone(), confirmed, revision: revision.clone() };
         let _working = self.context.begin_work();
         while self.context.has_work() {
-            let (graph, from) = (self.graph.clone(), request.from.clone());
-            match self
-                .call(&Call::Retry { graph, run: request.run?, from, confirmed: request.repeat_irrevocable })
-                .await
-            {
+            match self.call(&call).await {
                 Ok(answer) => {
                     let view: GraphRetry = answer.json().expect("a retry returns the graph");
-                    self.record(WorkflowEvent::Retried { retried: request.run?, run: view.graph.run(), new: view.new });
+                    self.record(WorkflowEvent::Retried { retried: run, run: view.graph.run(), new: view.new });
                     return Some(Response::Accepted);
                 }
                 Err(ClientError::Refused(problem)) if problem.kind() == "confirmation-required" => {
-                    return Some(Response::ConfirmationRequired);
+                    let is_about_approvals = problem.detail.contains("bypass");
+                    return Some(Response::ConfirmationRequired { is_about_approvals });
+                }
+                Err(ClientError::Refused(problem)) if revision.is_some() && matches!(problem.status, 400 | 422) => {
+                    panic!("a revision of {} was refused: {problem:?}", self.graph)
                 }
                 Err(_) => sleep(POLL_INTERVAL).await,
             }
@@ -249,8 +294,7 @@ impl<S: OperatorContext> WorkflowOperator<S> {
     }
 }
 
-#[derive(PartialEq, Eq)]
 enum Response {
     Accepted,
-    ConfirmationRequired,
+    ConfirmationRequired { is_about_approvals: bool },
 }

@@ -4,7 +4,7 @@ use antfarm_model::OnDeadline;
 use serde_json::json;
 
 use super::files::BUNDLES;
-use crate::history::{Action, Items, Step, StepFlow, Tool, When, Workflow};
+use crate::history::{Action, Edits, Items, Step, StepFlow, Tool, When, Workflow};
 use crate::random::Random;
 
 /// The shortest relative deadline. A program takes 200 ms, so some deadlines are missed and others are met.
@@ -41,7 +41,7 @@ pub(crate) fn workflow(id: String, random: &mut Random) -> Workflow {
         steps.push(Step { when: When::Always, after, input, ..step("clean", &[], random) });
     }
     let on_deadline = choose(&[OnDeadline::FailGraph, OnDeadline::SkipSuccessors, OnDeadline::Continue], random);
-    Workflow { id, fail_graph: random.percent(50), on_deadline, bundle: None, flow: None, steps }
+    Workflow { id, fail_graph: random.percent(50), on_deadline, bundle: None, flow: None, is_listed: false, steps }
 }
 
 /// Gives a workflow a bundle, inputs and outputs. Some of its guarded nodes become pure, so that attempts overlap.
@@ -88,6 +88,7 @@ pub(super) fn step(id: &str, after: &[&str], random: &mut Random) -> Step {
         failing_attempts: choose(&[0, 0, 0, 0, 0, 0, 1, 2], random),
         deadline_ms: None,
         flow: StepFlow::default(),
+        edits: Edits::default(),
     }
 }
 

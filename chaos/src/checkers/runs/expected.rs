@@ -124,10 +124,11 @@ impl Run<'_> {
         self.instances().filter(|(step, one)| one.has_failed() && !step.flow.optional).map(|(_, one)| one)
     }
 
-    /// Whether the whole node must run again, because of the retry's `from` or because its child starts again.
+    /// Whether the whole node must run again, because it is or follows one of `from`, or its child starts again.
     pub(in crate::checkers) fn is_requested(&self, step: &Step) -> bool {
-        let reaches = |from| from == step.id || self.spec.ancestors(step).iter().any(|before| is_within(from, before));
-        self.from.is_some_and(reaches) || self.parent.is_some_and(|it| it.run.restarts_children(it.step))
+        let reaches =
+            |from: &&str| *from == step.id || self.spec.ancestors(step).iter().any(|before| is_within(from, before));
+        self.from.iter().any(reaches) || self.parent.is_some_and(|it| it.run.restarts_children(it.step))
     }
 
     /// Whether a retry discards the node's unsuccessful children instead of continuing them.
@@ -144,10 +145,13 @@ impl Run<'_> {
     pub(in crate::checkers) fn is_reevaluated(&self, step: &Step) -> bool {
         let was_done = |node: &&str| {
             let mut instances = self.previous.into_iter().flat_map(|previous| previous.instances_of(node));
-            self.spec.step(node).is_some_and(|before| instances.all(|one| before.is_done(one)))
+            self.spec
+                .step(node)
+                .is_some_and(|before| instances.all(|one| before.is_done(one)) && !self.asks_again(before))
         };
         let input = step.input.as_ref().and_then(|input| self.spec.step(input));
         ((self.spec.is_handler(step) || step.asks()) && !self.spec.ancestors(step).iter().all(was_done))
+            || self.asks_again(step)
             || input.is_some_and(|input| self.is_reevaluated(input))
             || self.parent.is_some_and(|parent| parent.run.is_reevaluated(parent.step))
     }

@@ -20,7 +20,7 @@ pub(super) const FLOW_EVENTS: [&str; 12] = [
 /// Counts each of [`FLOW_EVENTS`]: all but the last as instances at the end of a run.
 pub(super) fn flow_events(evidence: &Evidence) -> [usize; FLOW_EVENTS.len()] {
     let mut counts = [0; FLOW_EVENTS.len()];
-    for workflow in evidence.workflows.values().filter(|workflow| workflow.spec.flow.is_some()) {
+    for workflow in evidence.workflows.values().filter(|workflow| workflow.submitted().flow.is_some()) {
         for (end, one) in workflow.ends().flat_map(|end| end.instances.iter().map(move |one| (end, one))) {
             let Some(step) = workflow.step(&one.node) else { continue };
             let any = |node: &str, state| end.instances_of(node).any(|other| other.state == state);

@@ -3,12 +3,12 @@
 use std::time::Duration;
 
 use antfarm_model::OnDeadline;
-use antfarm_scheduler::State;
+use antfarm_scheduler::{AttemptId, GraphRecord, State};
 use tokio::time::timeout;
 
 use super::{Restorer, read, until};
-use crate::history::{Call, Items, Step, StepFlow, Tool, What, When, Workflow, WorkflowEvent};
-use crate::sim::workflows;
+use crate::history::{Call, Edits, Items, Step, StepFlow, Tool, What, When, Workflow, WorkflowEvent};
+use crate::sim::features::Feature;
 use crate::work::RequestOutcome;
 
 const PAYROLLS: usize = 2;
@@ -31,7 +31,7 @@ impl Restorer<'_> {
                 (self.harness.any_queen(&mut self.random), Call::SubmitWorkflow { workflow: workflow.clone() });
             if self.harness.call_queen(&mut self.records, queen, &call).await == RequestOutcome::Done {
                 accepted.push(workflow.id.clone());
-                workflows::adopt(&self.harness, workflow, 1, self.random.next());
+                self.adopt(workflow.clone(), workflow, 1);
             }
         }
         accepted
@@ -43,14 +43,19 @@ impl Restorer<'_> {
         if payrolls.is_empty() || !self.random.percent(DURING_PAYMENT_PERCENT) {
             return self.sleep_up_to(2_000).await;
         }
+        // With revisions, the payment often belongs to one that the backup lacks, and has another node's number there.
+        let is_revised = self.plan.has(Feature::Revisions) && self.random.percent(60);
+        let is_paying = |graph: &GraphRecord, id: AttemptId| {
+            let is_wanted = |name: &str| {
+                if is_revised { graph.revision() > 1 && ["each", "pay"].contains(&name) } else { name == "each" }
+            };
+            graph.shape().node(id.instance.node).is_some_and(|node| is_wanted(node.id))
+        };
         // Also stop waiting once all workflows have finished, because a workflow with an empty list never runs an item.
         let is_due = |state: &State| {
             let mut graphs = payrolls.iter().filter_map(|id| state.graph_named(id));
-            graphs.clone().all(|graph| graph.finished_at.is_some())
-                || graphs.any(|graph| {
-                    let mut open = state.open_attempts(graph.no);
-                    open.any(|(id, _)| graph.shape().node(id.instance.node).is_some_and(|node| node.id == "each"))
-                })
+            (!is_revised && graphs.clone().all(|graph| graph.finished_at.is_some()))
+                || graphs.any(|graph| state.open_attempts(graph.no).any(|(id, _)| is_paying(graph, *id)))
         };
         let is_seen = || self.harness.queens().iter().any(|queen| read(queen, is_due) == Some(true)).then_some(());
         let _ = timeout(PAYMENT_TIMEOUT, until("a payment", is_seen)).await; // all slots may be taken
@@ -70,6 +75,7 @@ fn payroll(id: String, fail_graph: bool) -> Workflow {
         failing_attempts: 0,
         deadline_ms: None,
         flow: StepFlow::default(),
+        edits: Edits::default(),
     };
     let steps = vec![
         step("list", Tool::Work, &[]),
@@ -79,5 +85,5 @@ fn payroll(id: String, fail_graph: bool) -> Workflow {
         step("ship", Tool::Work, &["pay"]),
         Step { when: When::Failure, ..step("alert", Tool::Work, &["pay"]) },
     ];
-    Workflow { id, fail_graph, on_deadline: OnDeadline::default(), bundle: None, flow: None, steps }
+    Workflow { id, fail_graph, on_deadline: OnDeadline::default(), bundle: None, flow: None, is_listed: false, steps }
 }

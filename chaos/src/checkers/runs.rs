@@ -141,13 +141,19 @@ impl<'a> Run<'a> {
     /// The instance index and arguments of a node's attempts: those that started in this run, and those that produced a
     /// current result, possibly in an earlier run. The arguments of a sub-graph are those that its programs were given.
     pub(super) fn arguments(&self, step: &Step) -> impl Iterator<Item = (u32, &Value)> {
-        let started = self.starts(&step.id).filter_map(|it| Some((&it.node, it.index, &it.invocation.as_ref()?.args)));
-        let kept = self
-            .results(&step.id)
-            .filter_map(|(one, result)| Some((&one.node, one.index.unwrap_or(0), result.get("args")?)));
-        started.chain(kept).filter_map(|(node, index, args)| {
+        self.attempts(step).map(|(_, index, args)| (index, args))
+    }
+
+    /// Like `arguments`, with each attempt's fence first.
+    pub(super) fn attempts(&self, step: &Step) -> impl Iterator<Item = (u64, u32, &Value)> {
+        let started =
+            self.starts(&step.id).filter_map(|it| Some((it.fence, &it.node, it.index, &it.invocation.as_ref()?.args)));
+        let kept = self.results(&step.id).filter_map(|(one, result)| {
+            Some((result["fence"].as_u64()?, &one.node, one.index.unwrap_or(0), result.get("args")?))
+        });
+        started.chain(kept).filter_map(|(fence, node, index, args)| {
             let levels = path_of(&step.id).len()..path_of(node).len();
-            Some((step.index_around(node, index)?, levels.fold(args, |args, _| &args["given"])))
+            Some((fence, step.index_around(node, index)?, levels.fold(args, |args, _| &args["given"])))
         })
     }
 

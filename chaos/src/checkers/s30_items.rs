@@ -35,12 +35,13 @@ fn check_items(run: &Run<'_>, step: &Step) -> anyhow::Result<()> {
 fn check_input(evidence: &Evidence, run: &Run<'_>, step: &Step) -> anyhow::Result<()> {
     let Some(input) = step.input.as_ref().and_then(|input| run.spec.step(input)) else { return Ok(()) };
     let result = result(run, input);
-    // A restored cluster accepts the report of an irrevocable attempt that it lost, and may compute its input again.
-    let is_reported = |args: &Value| {
+    // Irrevocable work never repeats without confirmation. So a restored cluster keeps the result of an attempt whose
+    // assignment it has lost, although it may compute the input again. The lost cluster's history checks that attempt.
+    let is_inherited = |fence: u64| {
         let mut lost = evidence.lost.iter().filter(|line| line.graph == run.spec.id && line.node == step.id);
-        step.tool.is_irrevocable() && lost.any(|line| line.invocation.as_ref().is_some_and(|it| it.args == *args))
+        step.tool.is_irrevocable() && lost.any(|line| line.fence == fence)
     };
-    for (_, args) in run.arguments(step).filter(|(_, args)| !is_reported(args)) {
+    for (.., args) in run.attempts(step).filter(|(fence, ..)| !is_inherited(*fence)) {
         ensure!(args["input"] == result, "{} got {args}, but the result of {} is {result}", step.id, input.id);
     }
     Ok(())

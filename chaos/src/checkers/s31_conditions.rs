@@ -1,4 +1,5 @@
 //! S31: a conditional node starts after all its ancestors have ended, and runs if and only if its condition holds.
+//! Any other node starts only once everything that guards it holds, at any distance.
 
 use anyhow::ensure;
 
@@ -9,7 +10,7 @@ use crate::history::{Evidence, InstanceEnd, Line, LineKind, Step, Tool, When, is
 pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
     check_each(evidence, "S31 conditions", |run| {
         run.spec.steps.iter().try_for_each(|step| match step.when {
-            When::Success => check_dependencies(run, step),
+            When::Success => check_guards(run, step, step),
             When::Failure | When::Always | When::NoneFailed | When::AnySucceeded => {
                 check_order(evidence, run, step).and_then(|()| check_trigger(run, step))
             }
@@ -17,18 +18,23 @@ pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
     })
 }
 
-fn check_dependencies(run: &Run<'_>, step: &Step) -> anyhow::Result<()> {
+/// Checks that whatever guards `guarded` held when `step`, which is that node or follows it, started. No node overtakes
+/// an earlier one, so a kept result passes on only what its own guards allow.
+fn check_guards(run: &Run<'_>, step: &Step, guarded: &Step) -> anyhow::Result<()> {
     let continues = run.spec.on_deadline == antfarm_model::OnDeadline::Continue;
-    for (Line { node, fence, .. }, before) in
-        run.starts(&step.id).flat_map(|start| run.dependencies(step).map(move |before| (start, before)))
-    {
-        let is_settled = |one: &InstanceEnd| {
-            run.releases(before, one) || (continues && !before.is_approval() && one.state == "expired")
-        };
-        let before = &before.id;
-        let settled = run.end.instances_of(before).all(is_settled);
-        let in_time = run.result_fences(before).all(|other| other < *fence);
-        ensure!(settled && in_time, "{node} (fence {fence}) started before {before} had succeeded");
+    let Some(Line { node, fence, .. }) = run.starts(&step.id).min_by_key(|start| start.fence) else { return Ok(()) };
+    for before in run.dependencies(guarded) {
+        let (id, instances) = (&before.id, || run.end.instances_of(&before.id));
+        let has_expired = |one: &InstanceEnd| one.state == "expired";
+        let settled = instances()
+            .all(|one| run.releases(before, one) || (continues && !before.is_approval() && has_expired(one)));
+        let in_time = run.result_fences(id).all(|other| other < *fence);
+        ensure!(settled && in_time, "{node} (fence {fence}) started before {id} had succeeded");
+        // A node expires without waiting for its guards, and one with `when` is never kept after something that reruns.
+        if run.history.obeys_guards && before.when == When::Success && !instances().any(has_expired) {
+            ensure!(run.verdict(before, None) != Some(false), "{node} started, but the condition of {id} is false");
+            check_guards(run, step, before)?;
+        }
     }
     Ok(())
 }
@@ -36,19 +42,19 @@ fn check_dependencies(run: &Run<'_>, step: &Step) -> anyhow::Result<()> {
 fn check_order(evidence: &Evidence, run: &Run<'_>, step: &Step) -> anyhow::Result<()> {
     let (id, ancestors) = (&step.id, run.spec.ancestors(step));
     let is_before = |line: &&&Line| ancestors.iter().any(|before| is_within(&line.node, before));
-    let since_start = run
+    let mut since_start = run
         .lines
         .iter()
         .skip_while(|line| !(is_within(&line.node, id) && line.event == LineKind::Start && run.has(line.fence)));
-    for line in since_start.filter(is_before) {
-        // A lost attempt of a pure tool is closed, although it may still run.
-        let may_overlap = evidence.tool(&line.graph, &line.node).is_some_and(Tool::may_overlap);
-        ensure!(
-            may_overlap || is_decided(evidence, line),
-            "{id} started while {} (fence {}) ran",
-            line.node,
-            line.fence
-        );
+    if let Some(start) = since_start.next() {
+        for line in since_start.filter(is_before) {
+            ensure!(
+                is_abandoned(evidence, run, line, start),
+                "{id} started while {} (fence {}) ran",
+                line.node,
+                line.fence
+            );
+        }
     }
     // Include the fences of results, to catch a result of an earlier run that should have been discarded.
     let first = run.starts(id).map(|start| start.fence).chain(run.result_fences(id)).min().unwrap_or(u64::MAX);
@@ -58,10 +64,18 @@ fn check_order(evidence: &Evidence, run: &Run<'_>, step: &Step) -> anyhow::Resul
     Ok(())
 }
 
-/// Whether an operator decided the outcome of this line's attempt. For the scheduler the attempt has then ended, even
-/// if its program still runs.
-fn is_decided(evidence: &Evidence, line: &Line) -> bool {
-    evidence.decisions().any(|one| (one.graph, one.node, one.fence) == (&line.graph, &line.node, line.fence))
+/// Whether a node could end before `start` without the program that wrote `line`. That program's result then counts for
+/// nothing, and either its tool's attempts may overlap, or an operator had given the outcome in its place.
+fn is_abandoned(evidence: &Evidence, run: &Run<'_>, line: &Line, start: &Line) -> bool {
+    let is_in_time = |position: usize| {
+        evidence.wall_ms(evidence.records[position].at_us).is_none_or(|at| at <= start.at + evidence.clock_error_ms())
+    };
+    let mut decisions = evidence.decisions().filter(|one| !one.is_refused && is_in_time(one.invoked));
+    let is_own = |one: &&InstanceEnd| (&one.node, one.index.unwrap_or(0)) == (&line.node, line.index);
+    let result = run.end.instances.iter().find(is_own).and_then(|one| run.end.results.get(&one.id));
+    result.is_none_or(|result| result["fence"] != line.fence)
+        && (evidence.tool(&line.graph, &line.node).is_some_and(Tool::may_overlap)
+            || decisions.any(|one| (one.graph, one.node, one.fence) == (&line.graph, &line.node, line.fence)))
 }
 
 /// Checks that a conditional node runs if and only if its condition holds. A workflow has only one `when: failure`

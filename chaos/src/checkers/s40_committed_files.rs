@@ -32,7 +32,8 @@ fn check_plain_graphs(evidence: &Evidence) -> anyhow::Result<()> {
 fn check_inputs(run: &Run<'_>, step: &Step) -> anyhow::Result<()> {
     let expected = run.spec.bundle.map(|bundle| {
         let mut files = bundled(bundle);
-        for producer in step.after.iter().chain(&step.flow.import).flat_map(|node| run.end.instances_of(node)) {
+        let producers = step.after.iter().filter(|id| run.spec.step(id).is_some_and(Step::has_outputs));
+        for producer in producers.chain(&step.flow.import).flat_map(|node| run.end.instances_of(node)) {
             let name = producer.node.rsplit('.').next().unwrap_or_default();
             let place = producer.index.map(|index| format!("{name}/{index}/")).unwrap_or_default();
             let placed = committed(&run.spec.id, run.end, producer).into_iter();

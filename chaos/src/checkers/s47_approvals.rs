@@ -62,9 +62,13 @@ fn check_end(evidence: &Evidence, run: &Run<'_>, step: &Step, one: &InstanceEnd)
     if is_whole_list || !matches!(state, "succeeded" | "failed") || run.verdict(step, one.index).is_none() {
         return Ok(());
     }
-    let was_rejected =
-        run.previous.is_some_and(|it| it.instances.iter().any(|before| before.id == *id && before.state == "failed"));
-    let earliest = if run.is_requested(step) || (was_rejected && !step.flow.optional) { run.number } else { 1 };
+    let was = |state| {
+        run.previous.is_some_and(|it| it.instances.iter().any(|before| before.id == *id && before.state == state))
+    };
+    let follows_rerun = run.spec.ancestors(step).iter().any(|before| run.starts(before).next().is_some());
+    let is_outdated = run.history.obeys_guards && was("succeeded") && follows_rerun;
+    let earliest =
+        if run.is_requested(step) || is_outdated || (was("failed") && !step.flow.optional) { run.number } else { 1 };
     let (result, mut has_cause) = (run.end.results.get(id), false);
     for op in &evidence.ops {
         let Call::Answer { graph, node, run: number, value, is_entitled: true } = &op.call else { continue };

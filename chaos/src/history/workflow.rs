@@ -234,11 +234,6 @@ impl Workflow {
         parents.flat_map(|parent| self.ancestors(parent).into_iter().chain([parent.id.as_str()])).collect()
     }
 
-    /// Whether a node is conditional or follows a conditional node.
-    pub(crate) fn is_handler(&self, step: &Step) -> bool {
-        self.is_or_follows(step, |step| step.when != When::Success)
-    }
-
     pub(crate) fn is_or_follows(&self, step: &Step, test: fn(&Step) -> bool) -> bool {
         test(step) || step.after.iter().filter_map(|id| self.step(id)).any(|parent| self.is_or_follows(parent, test))
     }

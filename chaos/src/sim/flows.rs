@@ -35,6 +35,7 @@ pub(super) fn start(harness: &Harness, plan: &Plan) {
             has_limits: is_first && plan.limited.is_some(),
             has_resources: plan.has(Feature::Resources),
             has_level_4: plan.old_queens == 0,
+            has_payouts: plan.old_queens == 0 && plan.has(Feature::Revisions),
         };
         let operator = operator(harness, plan, number, random.next()).with_flows(setup);
         let operator = if !is_first && harness.files.is_some() { operator.with_files() } else { operator };

@@ -9,12 +9,15 @@ use crate::random::Random;
 
 /// The features of the cluster that these workflows may use.
 #[derive(Debug, Clone, Copy)]
+#[expect(clippy::struct_excessive_bools, reason = "the seed switches each feature on by itself")]
 pub(crate) struct FlowSetup {
     /// The name of the operators' token.
     pub(crate) token: Option<&'static str>,
     pub(crate) has_limits: bool,
     pub(crate) has_resources: bool,
     pub(crate) has_level_4: bool,
+    /// Whether some workflows have the nodes of [`Draw::payout`].
+    pub(crate) has_payouts: bool,
 }
 
 pub(super) fn flow(id: String, setup: FlowSetup, random: &mut Random) -> Workflow {
@@ -37,6 +40,9 @@ pub(super) fn flow(id: String, setup: FlowSetup, random: &mut Random) -> Workflo
             1 => (clean.after, clean.flow.condition) = (vec!["list".into()], Some(Condition::IsNull("list".into()))),
             _ => {}
         }
+    }
+    if setup.has_payouts && draw.random.percent(40) {
+        workflow.steps.extend(draw.payout());
     }
     if setup.has_level_4 {
         // A generator of its own keeps the other draws of recorded seeds.
@@ -92,6 +98,16 @@ impl Draw<'_> {
     fn release(&mut self) -> Vec<Step> {
         let lists = [None, None, Some(Items::From("list".into())), Some(self.literal(2))];
         vec![Step { for_each: choose(&lists, self.random), ..self.approval("list") }, self.consumer("ship", "ask")]
+    }
+
+    /// An approval of a plan that is made even if `fetch` fails. A retry makes the plan again, and keeps `login`.
+    fn payout(&mut self) -> Vec<Step> {
+        let fetch = Step { failing_attempts: self.random.percent(60).into(), ..self.program("fetch", &[]) };
+        let plan = Step { when: When::Always, ..self.consumer("plan", "fetch") };
+        let mut go = Step { id: "go".into(), ..self.approval("login") };
+        go.flow.condition = None;
+        let send = Step { failing_attempts: self.random.percent(50).into(), ..self.consumer("send", "go") };
+        vec![fetch, plan, self.program("login", &["plan"]), go, send]
     }
 
     /// A single node whose verdict often changes when a retry computes the list again.

@@ -150,7 +150,8 @@ impl Run<'_> {
                 .is_some_and(|before| instances.all(|one| before.is_done(one)) && !self.asks_again(before))
         };
         let input = step.input.as_ref().and_then(|input| self.spec.step(input));
-        ((self.spec.is_handler(step) || step.asks()) && !self.spec.ancestors(step).iter().all(was_done))
+        let is_handler = step.when != When::Success || self.spec.is_or_follows(step, |it| it.when == When::Failure);
+        ((is_handler || step.asks()) && !self.spec.ancestors(step).iter().all(was_done))
             || self.asks_again(step)
             || input.is_some_and(|input| self.is_reevaluated(input))
             || self.parent.is_some_and(|parent| parent.run.is_reevaluated(parent.step))

@@ -85,6 +85,7 @@ use antfarm_scheduler::State;
 
 use crate::history::{Clusters, Evidence};
 pub(crate) use facts::Fact;
+pub(crate) use l1_leader::check as check_leader;
 pub(crate) use s12_linearizable::Agreement;
 pub(crate) use s35_concurrency::check_facts as check_concurrency;
 

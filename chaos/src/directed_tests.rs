@@ -24,6 +24,8 @@ pub(crate) enum DirectedTest {
     DeafForager,
     /// A deposed leader keeps sending assignments.
     FormerLeader,
+    /// A leader can send to its followers, but not hear them.
+    OneWay,
     /// Long jobs run through quorum outages, dropped connections, partitions and leader changes.
     Outages,
     /// The power fails after a snapshot was acknowledged as durable.
@@ -42,12 +44,13 @@ pub(crate) enum DirectedTest {
 
 impl DirectedTest {
     /// All directed tests.
-    pub(crate) const ALL: [Self; 12] = [
+    pub(crate) const ALL: [Self; 13] = [
         Self::AnnouncedLength,
         Self::ComingBack,
         Self::DamagedJournal,
         Self::DeafForager,
         Self::FormerLeader,
+        Self::OneWay,
         Self::Outages,
         Self::PowerCut,
         Self::Requests,
@@ -65,6 +68,7 @@ impl DirectedTest {
             Self::DamagedJournal => "damaged-journal",
             Self::DeafForager => "deaf-forager",
             Self::FormerLeader => "former-leader",
+            Self::OneWay => "one-way",
             Self::Outages => "outages",
             Self::PowerCut => "power-cut",
             Self::Requests => "requests",
@@ -83,6 +87,7 @@ impl DirectedTest {
             Self::DamagedJournal => damaged_journal::run(seed),
             Self::DeafForager => deaf_forager::run(seed),
             Self::FormerLeader => former_leader::run(seed),
+            Self::OneWay => crate::sim::one_way::run_seed(seed),
             Self::Outages => crate::sim::outages::run_seed(seed),
             Self::PowerCut => power_cut::run(seed),
             Self::Requests => crate::sim::requests::run_seed(seed),

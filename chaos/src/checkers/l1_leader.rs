@@ -7,7 +7,7 @@ use crate::history::{Evidence, Goal, What};
 /// doubled for processes that are still starting on a machine with two cores.
 pub(super) const LIMIT_MS: u64 = 3_000;
 
-pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
+pub(crate) fn check(evidence: &Evidence) -> Result<(), Violation> {
     check_goal(evidence, Goal::Leader, LIMIT_MS, "L1 a leader after healing")
 }
 

@@ -58,7 +58,7 @@ pub(super) const CASES: [Case; Bug::ALL.len()] = [
     sim(Bug::QuorumNotAsked, 100),
     sim(Bug::PurgedAtOnce, 100),
     sim(Bug::NoDeadline, 100),
-    sim(Bug::NeverSilent, 100),
+    directed(Bug::NeverSilent, DirectedTest::OneWay, 4),
     core(Bug::CancelNotChecked, 500),
     directed(Bug::LengthBelieved, DirectedTest::AnnouncedLength, 2),
     sim(Bug::OldLeaseIgnored, 100),

@@ -40,6 +40,8 @@ pub(crate) struct Summary {
     pub(crate) graphs_finished: u64,
     pub(crate) backlogs_restored: u64,
     pub(crate) retries: u64,
+    /// The number of those retries that had a new document.
+    pub(crate) revisions: u64,
     pub(crate) assigned_with_secrets: u64,
 }
 
@@ -55,6 +57,7 @@ impl Summary {
         self.backlogs_restored += other.backlogs_restored;
         self.restarts += other.restarts;
         self.retries += other.retries;
+        self.revisions += other.revisions;
         self.assigned_with_secrets += other.assigned_with_secrets;
         self.graphs_finished += other.graphs_finished;
     }
@@ -70,6 +73,7 @@ impl Summary {
             ("snapshots with a backlog", self.backlogs_restored),
             ("finished graphs", self.graphs_finished),
             ("retried graphs", self.retries),
+            ("revised graphs", self.revisions),
             ("assignments with secrets", self.assigned_with_secrets),
         ];
         for (kind, count) in kinds {
@@ -83,7 +87,7 @@ impl fmt::Display for Summary {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(
             f,
-            "{} elections, {} entries, {} appends of former leaders refused, {} starts, {} stale messages, {} lost and {} restarted foragers, {} graphs finished, {} retries",
+            "{} elections, {} entries, {} appends of former leaders refused, {} starts, {} stale messages, {} lost and {} restarted foragers, {} graphs finished, {} retries, {} revisions",
             self.elections,
             self.entries,
             self.refused_appends,
@@ -92,7 +96,8 @@ impl fmt::Display for Summary {
             self.losses,
             self.restarts,
             self.graphs_finished,
-            self.retries
+            self.retries,
+            self.revisions
         )
     }
 }

@@ -3,12 +3,13 @@
 mod s07_one_result;
 mod s10_idempotent_submission;
 mod s13_cancel_wins;
+mod s32_retries;
 mod s52_secrets;
 
 use std::collections::BTreeMap;
 
 use antfarm_model::GraphNo;
-use antfarm_scheduler::{Command, Outcome, Reply};
+use antfarm_scheduler::{Command, Outcome, Reply, RetryCommand};
 
 use crate::checkers::Violation;
 
@@ -20,10 +21,10 @@ struct AppliedEntry {
 }
 
 impl AppliedEntry {
-    fn retries(&self) -> impl Iterator<Item = GraphNo> {
+    fn retries(&self) -> impl Iterator<Item = &RetryCommand> {
         self.commands.iter().zip(&self.outcome.answers).filter_map(|answered| {
             let (Command::Retry(retry), Ok(Reply::Retried { new: true })) = answered else { return None };
-            Some(retry.graph)
+            Some(&**retry)
         })
     }
 }
@@ -50,6 +51,7 @@ impl Applied {
         s07_one_result::check(self)?;
         s10_idempotent_submission::check(self)?;
         s13_cancel_wins::check(self)?;
+        s32_retries::check(self)?;
         match self.differs {
             Some(index) => {
                 let what = format!("two replicas had different outcomes at index {index}");
@@ -66,7 +68,12 @@ impl Applied {
 
     /// The graphs that a retry restarted, each with the log index of the retry.
     pub(super) fn retries(&self) -> impl Iterator<Item = (u64, GraphNo)> {
-        self.seen.iter().flat_map(|(index, seen)| seen.retries().map(|graph| (*index, graph)))
+        self.seen.iter().flat_map(|(index, seen)| seen.retries().map(|retry| (*index, retry.graph)))
+    }
+
+    /// The number of revisions that took effect.
+    pub(super) fn revisions(&self) -> u64 {
+        self.seen.values().flat_map(AppliedEntry::retries).filter(|retry| retry.revision.is_some()).count() as u64
     }
 
     /// All commands that were not refused, with their indexes.

@@ -52,6 +52,8 @@ pub(super) struct World {
     submitted: u64,
     /// Whether this run submits workflows and retries graphs, which needs feature level 2.
     has_workflows: bool,
+    /// Whether this run also revises its workflows, which needs feature level 4.
+    has_revisions: bool,
     /// Whether this run has limits, labels and changing policies.
     has_limits: bool,
     /// Whether nodes use secrets, which needs feature level 4.
@@ -81,6 +83,7 @@ impl World {
             messages: Vec::new(),
             submitted: 0,
             has_workflows: seed % 8 >= 6,
+            has_revisions: seed % 16 >= 14,
             has_limits: matches!(seed % 16, 2 | 3),
             has_secrets: seed % 16 == 4,
             lacks_memory: seed % 32 == 23,
@@ -126,6 +129,7 @@ impl World {
             969 if self.has_workflows || self.has_limits => self.upgrade(),
             990.. if self.has_secrets => self.upgrade(),
             970..990 if self.has_limits => self.decide(),
+            975..990 if self.has_revisions => self.revise(),
             990.. if self.has_workflows => self.retry(),
             990.. if self.has_limits => {
                 let command = limits::change(&mut self.random);
@@ -168,6 +172,7 @@ impl World {
         self.summary.simulated = Duration::from_millis(self.now);
         self.summary.entries = self.log.committed();
         self.summary.retries = self.applied.retries().count() as u64;
+        self.summary.revisions = self.applied.revisions();
         let finished =
             |state: &State| state.graphs_from(GraphNo(0)).filter(|graph| graph.finished_at.is_some()).count();
         self.summary.graphs_finished = self.replicas.iter().map(finished).max().unwrap_or(0) as u64;

@@ -17,8 +17,8 @@ type Open = BTreeMap<ForagerNo, BTreeSet<(InstanceId, u64)>>;
 pub(super) fn check(applied: &Applied) -> Result<(), Violation> {
     let (mut ended, mut open, mut lost) = (BTreeMap::new(), Open::new(), BTreeSet::new());
     for (index, seen) in &applied.seen {
-        for graph in seen.retries() {
-            ended.retain(|id: &InstanceId, _| id.graph != graph);
+        for retry in seen.retries() {
+            ended.retain(|id: &InstanceId, _| id.graph != retry.graph);
         }
         for event in &seen.outcome.events {
             let Event::Instances { instances, from, state, attempt } = event else { continue };

@@ -1,12 +1,13 @@
-//! The requests of a simulated operator: submit, cancel, retry, remove, upgrade and decide.
+//! The requests of a simulated operator: submit, cancel, retry, revise, remove, upgrade and decide.
 
-use antfarm_model::{FeatureLevel, GraphNo, NodeNo, Span};
+use antfarm_model::{FeatureLevel, GraphNo, Limits, NodeNo, Span};
 use antfarm_scheduler::{
-    AttemptId, Command, Decision, GraphRecord, GraphSource, InstanceId, InstanceState, Retry, Verdict,
+    AttemptId, Command, Decision, GraphRecord, GraphSource, InstanceId, InstanceState, NewRevision, Retry,
+    RetryCommand, Verdict,
 };
 
 use super::{REPLICAS, TOOLS, World};
-use crate::core::graphs::{plain_graph, workflow};
+use crate::core::graphs::{plain_graph, revision, workflow};
 use crate::core::{limits, secrets};
 
 /// How long the id of a removed graph stays reserved. It is longer than any run.
@@ -18,7 +19,7 @@ impl World {
         let again = self.random.percent(20) && self.submitted > 0;
         let number = if again { 1 + self.random.below(self.submitted) } else { self.submitted + 1 };
         self.submitted = number.max(self.submitted);
-        let tool = TOOLS[usize::try_from(number).unwrap_or(0) % TOOLS.len()].0;
+        let tool = tool_of(number);
         let source = if self.has_limits {
             limits::graph(number)
         } else if self.has_secrets {
@@ -43,6 +44,24 @@ impl World {
         if let Some(graph) = self.any_graph(|graph| graph.finished_at.is_some()) {
             let (run, from) = (1 + u32::from(self.random.percent(40)), self.random.percent(30).then_some(NodeNo(0)));
             self.propose_anywhere(&[Command::from(Retry { graph, run, from, repeat_irrevocable: true })]);
+        }
+    }
+
+    /// Revises a finished graph as one replica shows it, so the run may be outdated. Sends some requests twice.
+    pub(super) fn revise(&mut self) {
+        let Some(graph) = self.any_graph(|graph| graph.finished_at.is_some()) else { return };
+        let Some(basis) = self.random.pick(REPLICAS).and_then(|it| self.replicas[it].retry_basis(graph)) else {
+            return;
+        };
+        let number = basis.graph().shape().graph().id.as_str()[1..].parse().expect("an id is g and a number");
+        let document = revision(number, tool_of(number), self.random.below(16));
+        let Ok((_, bytes)) = basis.preview_revision(&document, &[], false, &Limits::default()) else { return };
+        let source = GraphSource::Inline(bytes.into());
+        let revision = Some(NewRevision { source, bypass_approvals: false, by: "operator".into() });
+        let retry =
+            RetryCommand { graph, run: basis.graph().run(), from: Vec::new(), repeat_irrevocable: true, revision };
+        for _ in 0..=u8::from(self.random.percent(30)) {
+            self.propose_anywhere(&[Command::Retry(Box::new(retry.clone()))]);
         }
     }
 
@@ -80,6 +99,10 @@ impl World {
         let decision = Decision { instance, fence, verdict, by: "operator".into(), why: "it has ended".into() };
         self.propose_anywhere(&[Command::Decide(decision)]);
     }
+}
+
+fn tool_of(number: u64) -> &'static str {
+    TOOLS[usize::try_from(number).unwrap_or(0) % TOOLS.len()].0
 }
 
 fn undecided(graph: &GraphRecord) -> impl Iterator<Item = AttemptId> {

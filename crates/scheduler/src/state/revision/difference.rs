@@ -114,7 +114,9 @@ impl<'a> Pair<'a> {
         match self.both(Shape::files) {
             [Some(old), Some(NodeFiles { inputs, outputs })] => {
                 let inputs = inputs.iter().map(|one| Some(Input { of: self.as_former(one.of)?, ..one.clone() }));
-                old.outputs == *outputs && inputs.eq(old.inputs.iter().cloned().map(Some))
+                // Inputs are sorted by node number, so their order changes with that of the document.
+                let inputs: Option<BTreeSet<Input>> = inputs.collect();
+                old.outputs == *outputs && inputs.is_some_and(|inputs| inputs.iter().eq(&old.inputs))
             }
             [old, new] => old.is_none() && new.is_none(),
         }

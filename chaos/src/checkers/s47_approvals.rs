@@ -48,8 +48,8 @@ fn check_work(evidence: &Evidence, run: &Run<'_>, step: &Step) -> anyhow::Result
             continue;
         }
         for Line { node, .. } in run.starts(&step.id) {
-            let is_same =
-                run.history.document(*answered).work(node) == run.document().work(node) && !run.has_new_code();
+            let then = run.history.document(*answered);
+            let is_same = then.work(node) == run.document().work(node) && then.spec.bundle == run.spec.bundle;
             ensure!(is_same, "{node} has changed, and ran under the answer that {approval} got in run {answered}");
         }
     }

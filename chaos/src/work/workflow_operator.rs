@@ -151,7 +151,7 @@ impl<S: OperatorContext> WorkflowOperator<S> {
             spec = revised.clone().unwrap_or(spec);
             let from = from.filter(|node| revised.is_none() || Document::new(&spec).step(node).is_some());
             let revision = revised.map(|spec| Revision { spec, bypasses_approvals: false });
-            previous = Some(self.retry(Continuation { run, from, confirmed: false, revision }).await?);
+            previous = Some(self.retry(Continuation { run, from, confirmed: false, revision }, &spec).await?);
         }
         if spec.bundle.is_some() {
             self.delete_sometimes().await;
@@ -182,12 +182,16 @@ impl<S: OperatorContext> WorkflowOperator<S> {
     }
 
     /// Retries the workflow's finished run, and returns the request that was acknowledged.
-    async fn retry(&mut self, mut request: Continuation) -> Option<Continuation> {
+    async fn retry(&mut self, mut request: Continuation, spec: &Workflow) -> Option<Continuation> {
         loop {
             let (from, revision) = (request.from.clone(), request.revision.clone());
             self.record(WorkflowEvent::Retrying { from, confirmed: request.confirmed, revision });
             let Response::ConfirmationRequired { is_about_approvals } = self.send(&request).await? else { break };
             self.random.percent(75).then_some(())?;
+            if is_about_approvals && request.revision.is_none() {
+                request.revision = Some(Revision { spec: spec.clone(), bypasses_approvals: false });
+                continue;
+            }
             let flag = match &mut request.revision {
                 Some(revision) if is_about_approvals => &mut revision.bypasses_approvals,
                 Some(_) | None => &mut request.confirmed,

@@ -112,3 +112,18 @@ def test_a_failed_task_keeps_its_report(client, name, tmp_path):
     python("main.py", name, cwd=tmp_path)
     client.download(name, "check@failed", tmp_path / "kept")
     assert (tmp_path / "kept/report").read_text() == "why"
+
+
+def test_calls_that_would_shift_to_the_keys_of_others_are_refused(client, name):
+    def graph(*errors):
+        with Graph("g") as graph:
+            for error in errors:
+                steps.throw(error)
+        return graph
+
+    graph("ValueError", "KeyError").run(id=name, check=False)
+    with pytest.raises(GraphError, match="matched by position"):
+        graph("OSError", "ValueError", "KeyError").run(id=name, resume=True)
+    assert client.graph(name)["run"] == 1
+    graph("ValueError", "KeyError", "OSError").run(id=name, resume=True, check=False)
+    assert client.graph(name)["run"] == 2

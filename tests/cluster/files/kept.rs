@@ -18,6 +18,7 @@ nodes:
     retries: 1
     backoff: {initial: 10ms}
   forgetful: {run: 'echo why > report', outputs: model, keep_on_failure: "rep*"}
+  user: {run: cat model, inputs: forgetful}
   nothing: {run: exit 1, keep_on_failure: report, retries: 0}
   fine: {run: 'echo 1 > report', keep_on_failure: report}
   each:
@@ -45,6 +46,9 @@ fn each_failed_attempt_keeps_its_own_files_through_a_revision_and_a_leader_kill(
     assert_eq!(report(&["g/forgetful", "--failed"]), "why");
     assert_eq!(report(&["g/each.0.inner", "--failed"]), "inner");
     assert!(cluster.antfarm(&["node", "files", "g/test"]).exits(4).stderr.contains("--failed"));
+    assert!(
+        cluster.antfarm(&["node", "decide", "g/forgetful", "succeed"]).exits(4).stderr.contains("cannot supply files")
+    );
     let _ = cluster.antfarm(&["node", "files", "g/fine", "--failed"]).exits(4);
     assert!(cluster.antfarm(&["node", "show", "g/nothing"]).exits(0).stdout.contains("matches no file"));
 
@@ -66,7 +70,8 @@ fn a_failure_stands_if_a_cancel_or_a_forager_kill_ends_its_delayed_upload() {
         let shared = Scratch::new();
         let cluster = with_store(&shared, "", "allow_shell = true").start();
         // A file in place of the directory for all graphs makes every upload wait.
-        let run = format!("cd {}/*/markers && touch ../graphs && cd - && touch report; exit 3", utf8(&shared.path("store")));
+        let run =
+            format!("cd {}/*/markers && touch ../graphs && cd - && touch report; exit 3", utf8(&shared.path("store")));
         let node = serde_json::json!({"run": run, "keep_on_failure": "report", "effects": "irrevocable"});
         let file = cluster.scratch().write("g.json", &format!(r#"{{"id": "g", "nodes": {{"a": {node}}}}}"#));
         let _ = cluster.antfarm(&["submit", utf8(&file)]).exits(0);
@@ -82,6 +87,9 @@ fn a_failure_stands_if_a_cancel_or_a_forager_kill_ends_its_delayed_upload() {
         let _ = cluster.antfarm(&["graph", "wait", "g"]).exits(1);
         let list = cluster.get("/v1/graphs/g/nodes/a/attempts").and_then(|answer| answer.ok()).expect("it exists");
         let [attempt] = &list["attempts"].as_array().expect("a list")[..] else { panic!("{list}") };
-        assert!(attempt["state"] == "failed" && attempt["details"]["exit_code"] == 3 && attempt["kept"].is_null(), "{list}");
+        assert!(
+            attempt["state"] == "failed" && attempt["details"]["exit_code"] == 3 && attempt["kept"].is_null(),
+            "{list}"
+        );
     }
 }

@@ -145,6 +145,7 @@ fn a_failed_step_is_finished_by_hand_and_the_graph_continues() {
         "both": {"tool": "echo", "args": [{"$ref": "a"}, {"$ref": "b"}]},
     }}));
     let _ = cluster.antfarm(&["graph", "wait", "g"]).exits(1);
+    assert!(cluster.antfarm(&["node", "decide", "g/a", "succeed"]).exits(4).stderr.contains("both uses the result"));
     let first = cluster.antfarm(&["node", "decide", "g/a", "succeed", "--result", "1", "--as", "ada"]).exits(0);
     assert!(first.stderr.contains("antfarm graph retry g"), "{}", first.stderr);
     restart_leader(&cluster);
@@ -196,4 +197,28 @@ fn failed_nights_continue_with_the_fixed_script_and_their_own_dates() {
         [("bill", 1 + day / 4), ("report", 1)].map(|(step, count)| (format!("{step} 2026-01-0{day}"), count))
     });
     assert_eq!(steps(&cluster), json!(each.collect::<BTreeMap<_, _>>()));
+}
+
+#[test]
+fn a_triggered_run_continues_with_the_values_of_its_trigger() {
+    let cluster = Cluster::spec().foragers(1).forager_settings("allow_shell = true").start();
+    let apply = |command: &str| {
+        let node = format!(r#"{{run: '{command}', args: {{R: "{{{{ region }}}}"}}, retries: 0, output: text}}"#);
+        let text = format!("{{id: s, cron: 0 0 29 2 *, graph: {{params: {{region: eu}}, nodes: {{a: {node}}}}}}}");
+        let _ = cluster.antfarm(&["schedule", "apply", utf8(&cluster.scratch().write("s.yaml", &text))]).exits(0);
+    };
+    apply("exit 1");
+    let triggered = run(&cluster, &["schedule", "trigger", "s", "--param", "region=us", "--json"]).exits(0).json();
+    let id = triggered["graph"].as_str().expect("an id");
+    wait_until("the run to fail", GRAPH_TIMEOUT, || {
+        ensure!(cluster.graph(id)?["finished_at"].is_string(), "not yet");
+        Ok(())
+    });
+    for (command, status) in [("exit 2", 1), ("echo $R", 0)] {
+        apply(command);
+        let range = ["--from", "2026-01-01", "--to", "2999-01-01"];
+        let _ = run(&cluster, &[&["schedule", "rerun", "s", "--failed", "--wait"][..], &range].concat()).exits(status);
+    }
+    let node = cluster.get(&format!("/v1/graphs/{id}/nodes/a")).and_then(|answer| answer.ok()).expect("it exists");
+    assert_eq!(node["result"], "us");
 }

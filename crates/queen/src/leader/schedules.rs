@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use antfarm_calendar::Calendar;
-use antfarm_model::{ContentDigest, Fault, Limits, Name, Schedule, ScheduledTime, WallTime};
+use antfarm_model::{ContentDigest, Fault, GivenParams, Limits, Name, Schedule, ScheduledTime, WallTime};
 use antfarm_scheduler::{
     Command, Event, GraphSource, PendingSchedule, Run, RunKind, ScheduleCommand, ScheduleRecord, State,
 };
@@ -66,19 +66,19 @@ pub(crate) fn build_graph(
         RunKind::Scheduled | RunKind::Backfill => schedule.run_id(time.at),
         RunKind::Manual => schedule.manual_run_id(time.at),
     };
-    encode_run(schedule, bundle, id, time, limits)
+    encode_run(schedule, (bundle, GivenParams::new()), id, time, limits)
 }
 
 fn encode_run(
     schedule: &Schedule,
-    bundle: Option<ContentDigest>,
+    (bundle, params): (Option<ContentDigest>, GivenParams),
     id: Name,
     time: ScheduledTime,
     limits: &Limits,
 ) -> Result<(Vec<u8>, Demand), String> {
     let graph = schedule.run_graph(id, time, limits);
     let mut graph = graph.map_err(|errors| describe(&errors))?;
-    graph.bundle = bundle;
+    (graph.bundle, graph.params) = (bundle, params);
     let (bytes, limit) = (GraphSource::encode_graph(&graph), limits.entry_bytes as usize / 2);
     if bytes.len() > limit {
         let (size, limit) = (format_size(bytes.len() as u64), format_size(limit as u64));
@@ -99,13 +99,15 @@ fn build_queued(
     limits: &Limits,
 ) -> Result<(Vec<u8>, Demand), String> {
     let (mut params, id) = (record.params_of(run).cloned().unwrap_or_default(), run.graph_id(record.definition()));
+    // A rerun needs them after the queue has forgotten them. Like them, the record exists only from feature level 4.
+    let given = params.iter().map(|(name, value)| (name.clone(), Some(value.clone()))).collect();
     // Only a rerun sets a time, which stands for all three of the time's parameters.
     let repeated = params.remove(Schedule::TIME_PARAMS[0]).and_then(|time| time.parse().ok());
     let localize = |at| Calendar::of(record.definition()).map(|it| it.localize(at)).map_err(|why| why.to_string());
     let time = repeated.map(localize).transpose()?.unwrap_or(time);
     let changed = (!params.is_empty()).then(|| record.definition().with_params(&params, limits));
     let changed = changed.transpose().map_err(|errors| describe(&errors))?;
-    encode_run(changed.as_ref().unwrap_or(record.definition()), record.bundle(), id, time, limits)
+    encode_run(changed.as_ref().unwrap_or(record.definition()), (record.bundle(), given), id, time, limits)
 }
 
 fn describe(errors: &[Fault]) -> String {

@@ -33,6 +33,11 @@ impl Step<'_> {
         self.state.check_retry(retry.graph, retry.run, &retry.from)?;
         let starts = Starts::requested(&record.shape, retry.from.iter().copied());
         let plan = record.retry_plan(&starts, self.state.feature_level());
+        if let Some(node) =
+            record.answers_before_new_code(&plan, &retry.from).last().and_then(|it| record.shape.node(*it))
+        {
+            return Err(Refusal::AnswerPrecedesCode(node.name()));
+        }
         if !retry.repeat_irrevocable {
             let precedes_restore = self.state.restore_base().is_some_and(|base| record.no.0 < base);
             let (first, count) = named(&record.shape, &record.repeated_irrevocable(&plan, precedes_restore));

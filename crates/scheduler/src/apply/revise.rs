@@ -85,7 +85,7 @@ impl RetryBasis {
         carried.starts.extend(Starts::requested(&carried.record.shape, from));
         let mut plan = carried.record.retry_plan(&carried.starts, self.level);
         let mut bypassed = std::mem::take(&mut carried.weakened);
-        for node in carried.reused_approvals(&plan, is_new_code) {
+        for node in carried.record.reused_approvals(&plan, &carried.changed, is_new_code) {
             // Asking again inside a finished child would discard the results of everything that follows its parent.
             if bypass_approvals || carried.record.shape.options(node).approval().is_none() {
                 bypassed.extend(carried.moves.nodes.back(node.0).map(NodeNo));

@@ -328,6 +328,12 @@ pub enum Refusal {
         /// The total number of such approvals.
         count: usize,
     },
+    /// A retry without a document would run revised code under the answer of this approval.
+    #[error(
+        "a revision has changed the graph's files, and the answer to {0} may not cover them: add --with FILE to ask \
+         again, and also --bypass-approvals to keep the answer"
+    )]
+    AnswerPrecedesCode(Name),
     /// The graph was retried in another way after the revision was planned.
     #[error("the revision was planned for run {planned}, but the graph is now in run {current}: nothing was changed")]
     RunSuperseded {

@@ -66,7 +66,8 @@ impl RetryBasis {
         let record = &*self.graph;
         let plan = record.retry_plan(&Starts::requested(&record.shape, from.iter().copied()), self.level);
         let irrevocable = names(&record.shape, record.repeated_irrevocable(&plan, self.is_restored));
-        RetryPreview { irrevocable, ..self.describe(record, &plan, &BTreeMap::new()) }
+        let approvals = names(&record.shape, record.answers_before_new_code(&plan, from));
+        RetryPreview { irrevocable, approvals, ..self.describe(record, &plan, &BTreeMap::new()) }
     }
 
     /// Describes a revision, and encodes it for the command. O(n log n), plus compiling the children that differ.

@@ -88,7 +88,8 @@ impl State {
         let is_open = self.holder(&attempt).is_some() && !planted(Bug::SweepDeletesOpenUpload);
         let is_referenced = || {
             let graph = self.graph(key.graph)?;
-            let id = if planted(Bug::SweepIgnoresRevision) { attempt.instance } else { graph.instance_now(&attempt)? };
+            let id =
+                if planted(Bug::SweepIgnoresRevision) { attempt.instance } else { graph.instance_now(&attempt)? };
             let is_committed = self.instance(id)?.1.outputs().is_some_and(|outputs| outputs.key == *key);
             Some(is_committed || graph.keeps_files_of(AttemptId { instance: id, fence: key.fence }))
         };

@@ -57,8 +57,18 @@ impl Decide {
     /// operator has checked.
     async fn failed_attempt(&self, client: &Client) -> anyhow::Result<u64> {
         let NodePath { graph, node } = &self.node;
-        let missing = || Stop::usage("--fence is required, except with `succeed` for a node whose program has failed");
-        if self.decision.verdict != Verdict::Succeed || client.show_node(graph, node).await?.state == "needs_decision" {
+        let state = client.show_node(graph, node).await?.state;
+        let missing = || {
+            Stop::usage(match state.as_str() {
+                "needs_decision" => format!("--fence is required; `antfarm node explain {graph}/{node}` shows it"),
+                state => format!(
+                    "{node} {}, and without --fence, this takes only `succeed` for a node whose program has failed. To run \
+                     a node again, use `antfarm graph retry`; to answer an approval, `antfarm node approve`",
+                    crate::output::words::state_phrase(state)
+                ),
+            })
+        };
+        if self.decision.verdict != Verdict::Succeed || state == "needs_decision" {
             return Err(missing());
         }
         client.list_attempts(graph, node).await?.attempts.last().map(|attempt| attempt.fence).ok_or_else(missing)

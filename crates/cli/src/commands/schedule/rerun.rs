@@ -80,6 +80,8 @@ impl Rerun {
         let mut runs = client.rerun_schedule(&self.id, &request).await?.runs;
         if self.failed {
             runs.retain(|run| matches!(run.state.as_str(), "failed" | "expired"));
+            // A run that is gone needs a confirmation, which must not hold up the others.
+            runs.sort_by_key(|run| run.run.is_none() && !self.repeat_all);
         } else if runs.is_empty() {
             return Err(Stop::refused(format!(
                 "{} has no run at that time; `antfarm schedule backfill` starts one",
@@ -94,7 +96,8 @@ impl Rerun {
 
     async fn continue_run(&self, run: &PastRun, client: &Client, console: &Console) -> anyhow::Result<PastRun> {
         let is_gone = run.run.is_none() && run.state != "queued";
-        let warning = format!("{} has been archived or removed, so all its nodes would run again", run.graph);
+        let warning =
+            format!("{} ({}) has been archived or removed, so all its nodes would run again", run.graph, run.state);
         // Without a terminal, the cluster's refusal names the flag.
         let may_ask = is_gone && !self.choices.dry_run && std::io::stdin().is_terminal();
         let question = format!("{warning}, including irrevocable ones. Run it?");
@@ -104,7 +107,7 @@ impl Rerun {
         let answer = once_stopped(console, || client.rerun_schedule(&self.id, &request)).await?;
         let done = answer.runs.into_iter().next().unwrap_or_else(|| run.clone());
         let text = match &done.retry {
-            Some(retry) => describe(retry, &request.options),
+            Some(retry) => describe(retry, &request.options).replace("--from NODE", "--from-node NODE"),
             None if is_gone && self.choices.dry_run => warning + "\n",
             None => format!("the run of {} is {}, as {}\n", done.time, done.state, done.graph),
         };

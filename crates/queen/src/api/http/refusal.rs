@@ -36,6 +36,7 @@ impl From<Refusal> for Problem {
             Refusal::AttemptsStopping => Self::new(Kind::AttemptsStopping, detail),
             Refusal::RepeatsIrrevocable { .. }
             | Refusal::BypassesApprovals { .. }
+            | Refusal::AnswerPrecedesCode(_)
             | Refusal::DeadlinePassedInRestore { .. } => Self::new(Kind::ConfirmationRequired, detail),
             Refusal::UnknownBundle(_) => Self::new(Kind::UnknownBundle, detail),
             Refusal::TooManyUploads => Self::overloaded(detail),

@@ -1,13 +1,12 @@
 //! Finds the approvals that a revision would weaken, or whose answers it would use for other work.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use antfarm_model::{NodeNo, When};
 use antfarm_planted::{Bug, planted};
 
-use super::Carried;
 use super::difference::Pair;
-use crate::state::{PlannedNode, RetryPlan, RetryReason, Scope, Shape};
+use crate::state::{GraphRecord, PlannedNode, RetryPlan, RetryReason, Scope, Shape};
 
 /// The submitted nodes of a graph, or those of one child.
 type Part<'a> = (&'a Shape, &'a [NodeNo]);
@@ -67,16 +66,28 @@ fn row((_, nodes): Part<'_>, node: NodeNo) -> usize {
     (node.0 - nodes[0].0) as usize
 }
 
-impl Carried {
+impl GraphRecord {
+    /// The answers that a retry from named nodes would use for code that a revision has brought since. A revision that
+    /// runs nothing after an approval keeps its answer, so only another one can decide whether to ask again.
+    pub(crate) fn answers_before_new_code(&self, plan: &RetryPlan, from: &[NodeNo]) -> Vec<NodeNo> {
+        let is_affected = !from.is_empty() && self.revisions.iter().any(|it| it.former_bundle != self.shape.bundle());
+        if is_affected { self.reused_approvals(plan, &BTreeMap::new(), false) } else { Vec::new() }
+    }
+
     /// The nodes whose answers `plan` would keep although work after them differs from what was approved: approvals,
     /// and sub-graphs that contain some. With `is_new_code`, all that runs differs.
-    pub(crate) fn reused_approvals(&self, plan: &RetryPlan, is_new_code: bool) -> Vec<NodeNo> {
-        let (record, shape) = (&self.record, self.record.shape());
+    pub(crate) fn reused_approvals(
+        &self,
+        plan: &RetryPlan,
+        changed: &BTreeMap<NodeNo, RetryReason>,
+        is_new_code: bool,
+    ) -> Vec<NodeNo> {
+        let shape = self.shape();
         let (mut reused, mut leads_to_change) = (Vec::new(), vec![false; shape.node_count()]);
         // The nodes whose answers are discarded or already reported. Children come before their parents.
         let mut handled = BTreeSet::new();
         for &PlannedNode { node, ref scope, reason, .. } in plan.nodes.iter().rev() {
-            let (options, is_changed) = (shape.options(node), self.changed.contains_key(&node));
+            let (options, is_changed) = (shape.options(node), changed.contains_key(&node));
             let precedes_change = shape.successors(node).iter().any(|next| leads_to_change[next.node.0 as usize]);
             let is_as_before = matches!(reason, Some(RetryReason::Unfinished | RetryReason::Outdated));
             let differs =
@@ -88,7 +99,7 @@ impl Carried {
                 }
             }
             let is_outdated = precedes_change || (is_changed && options.approval().is_some());
-            let is_reused = is_outdated && *scope != Scope::All && record.has_answers(node, &handled);
+            let is_reused = is_outdated && *scope != Scope::All && self.has_answers(node, &handled);
             reused.extend((is_reused && !planted(Bug::RevisionReusesApproval)).then_some(node));
             handled.extend((options.action.is_some() && (is_reused || *scope == Scope::All)).then_some(node));
         }

@@ -159,6 +159,14 @@ impl Shape {
         parts.any(|part| part.lookups.pins.binary_search(forager).is_ok())
     }
 
+    /// The nodes that use the result or the outputs of an instance, each with whether it takes the outputs.
+    #[doc(hidden)]
+    pub fn users_of(&self, node: NodeNo, index: u32) -> impl Iterator<Item = (NodeNo, bool)> {
+        let all = self.successors_of_all(node).iter().chain(self.successors_of_one(node, index));
+        let takes_outputs = move |user| super::files::producers(self.files(user)).any(|of| of.node == node);
+        all.filter(|next| next.needs_result).map(move |next| (next.node, takes_outputs(next.node)))
+    }
+
     /// The successors of the whole node, then those of each instance. Snapshots store positions in this list.
     pub(crate) fn successors(&self, node: NodeNo) -> &[Successor] {
         let (part, row) = self.locate(node);

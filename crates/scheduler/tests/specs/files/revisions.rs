@@ -1,9 +1,10 @@
 //! A revision keeps the files of kept results under their old keys, and releases the others.
 
 use antfarm_model::{ContentDigest, FeatureLevel, ProtocolLevel};
-use antfarm_scheduler::{Command, RetryAction};
+use antfarm_scheduler::{Command, Refusal, RetryAction};
 
 use super::{BUNDLE, MARKER, add_forager, committed, key, pipeline, put_bundle, stored};
+use crate::cluster::name;
 use crate::pipeline::{FORAGER, Pipeline};
 
 fn at_level_4(fields: &str) -> Pipeline {
@@ -65,4 +66,32 @@ fn the_files_of_a_failed_attempt_stay_while_its_node_keeps_them() {
     assert_eq!([kept, success].map(|key| p.cluster.state.may_need(&key)), [true, false]);
     p.revise("nodes: {first: {tool: work}, a: {run: x}}");
     assert_eq!((p.cluster.state.may_need(&kept), p.running()), (false, vec!["first".into()]));
+}
+
+#[test]
+fn new_code_does_not_run_under_an_old_answer_in_two_steps() {
+    const FIELDS: &str = "nodes: {go: {approval: {prompt: x}}, send: {run: y, after: go}}";
+    let p = &mut at_level_4(FIELDS);
+    p.approve("go").succeed("send", "0").retry(Some("send")).succeed("send", "0");
+    p.cluster.apply_one(put_bundle(BUNDLE)).expect("it is whole");
+    let (_, command) = p.revision_with(FIELDS, false, Some(BUNDLE));
+    p.cluster.apply_one(Command::Retry(Box::new(command))).expect("it has finished");
+    p.settle();
+    assert_eq!(p.send(p.request(Some("send"))), Err(Refusal::AnswerPrecedesCode(name("go"))));
+    assert!(p.retry(Some("go")).asks("go"));
+}
+
+#[test]
+fn reordering_two_producers_does_not_repeat_their_consumer() {
+    let [a, b] = ["a", "b"].map(|node| format!("{node}: {{tool: work, outputs: {node}}}"));
+    let fields = |first, second| {
+        format!("nodes: {{{first}, {second}, c: {{tool: work, inputs: [a, b]}}, d: {{tool: work, after: c}}}}")
+    };
+    let p = &mut at_level_4(&fields(&a, &b));
+    for node in ["a", "b"] {
+        let attempt = p.attempt(node);
+        p.cluster.end(FORAGER, attempt, stored(key(attempt), "0")).expect("it is open");
+    }
+    p.settle();
+    assert_eq!(p.succeed("c", "0").fail("d").revise(&fields(&b, &a)).running(), ["d"]);
 }

@@ -9,6 +9,7 @@ import secrets
 import shutil
 import time
 import warnings
+from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from pathlib import Path
@@ -79,6 +80,8 @@ class Submission:
         warn(graph.get("warnings", []))
 
     def resume(self, run: Run, earlier: views.Graph, options: ResumeOptions) -> None:
+        if preview := self.revise(run.client, earlier, options, dry_run=True):
+            check_numbered_calls(preview, self.scope.nodes)
         run.plan = plan = self.revise(run.client, earlier, options, dry_run=False)
         if plan and plan["changed_files"] and not plan["runs"]:
             message = f"{run.id} has succeeded with older code, and nothing runs again; name the calls in rerun=[...]"
@@ -87,7 +90,7 @@ class Submission:
     def revise(
         self, client: Client, earlier: views.Graph, options: ResumeOptions, *, dry_run: bool
     ) -> views.RetryPlan | None:
-        with self.explaining_size():
+        with self.explaining_size(), naming_keywords():
             revised = client.revise(
                 earlier["id"],
                 self.document(earlier["id"]),
@@ -98,7 +101,7 @@ class Submission:
                 bypass_approvals=options.get("bypass_approvals", False),
                 run=earlier.get("run", 1),
             )
-        warn(revised.get("warnings", []))
+        warn([] if dry_run else revised.get("warnings", []))
         return revised.get("plan")
 
     def document(self, id: str) -> dict[str, Any]:
@@ -152,6 +155,40 @@ class Submission:
                 raise
             advice = "let a task fetch it" if "bundle" in error.detail else "pass it as a Path, or in parts with map()"
             raise GraphError(f"{error}\nThe largest value is {place}, with {size} bytes; {advice}") from None
+
+
+@contextmanager
+def naming_keywords() -> Iterator[None]:
+    """The cluster's refusals name the flags of `graph retry`."""
+    try:
+        yield
+    except ConflictError as error:
+        detail = re.sub(r"--(repeat|bypass)-(irrevocable|approvals)", r"\1_\2=True", error.detail)
+        raise type(error)(error.status, error.kind, detail) from None
+
+
+def check_numbered_calls(plan: views.RetryPlan, nodes: Mapping[str, Any]) -> None:
+    """Calls of one task are named by their position, so after a shift, each has the idempotency key of another."""
+
+    def task_of(node: str) -> str:
+        return re.sub(r"-\d+$", "", node)
+
+    def having(reason: str) -> set[str]:
+        return {step["node"] for step in plan["steps"] if step.get("reason") == reason}
+
+    resized = set(map(task_of, having("new") | set(plan["removed"])))
+    changed = Counter(task_of(node) for node in having("changed") if nodes.get(node, {}).get("effects") != "pure")
+    advice = "use map(), which matches items by value, or give each call a name with options(name=...)"
+    for task, count in sorted(changed.items()):
+        if task in resized:
+            raise GraphError(
+                f"calls of {task} were added or removed, and others have new arguments. They are matched by position, "
+                f"so finished work could repeat under the idempotency key of another call. Keep the calls in their "
+                f"order and add new ones last; in new runs, {advice}"
+            )
+        if count > 1:
+            message = f"{count} calls of {task} run again with new arguments; they are matched by position, so {advice}"
+            warnings.warn(message, GraphWarning, stacklevel=4)
 
 
 def check_param(name: str, value: Any, declared: Mapping[str, Any]) -> None:

@@ -7,7 +7,8 @@ use antfarm_api::view;
 use antfarm_api::views::{GraphRetry, RetryPlan};
 use antfarm_model::{Fault, GraphDefinition, NodeNo, SubGraph, document};
 use antfarm_scheduler::{
-    Command, GraphSource, NewRevision, Refusal, Reply, RetryBasis, RetryCommand, RetryPreview, decode_graph,
+    Command, GraphSource, NewRevision, Refusal, Reply, RetryAction, RetryBasis, RetryCommand, RetryPreview,
+    RetryReason, decode_graph,
 };
 use axum::extract::Path;
 use axum::http::HeaderMap;
@@ -64,11 +65,13 @@ pub(crate) async fn start_run(
     body: Bytes,
 ) -> Result<Indexed<GraphRetry>, Problem> {
     let (options, about_document) = run_options(query)?;
+    if let Some((key, _)) = about_document.first().filter(|_| body.is_empty()) {
+        return Err(Problem::bad_request(format!(
+            "the query parameter `{key}` is unknown, or needs a document as the body"
+        )));
+    }
     let snapshot = api.unless_archived(&id, Api::snapshot).await?;
     if body.is_empty() {
-        if let Some((key, _)) = about_document.first() {
-            return Err(Problem::bad_request(format!("the query parameter `{key}` needs a document as the body")));
-        }
         return api.continue_graph(snapshot, &options, None).await;
     }
     let mut reading = read_options(&headers, about_document)?;
@@ -169,8 +172,22 @@ impl Api {
         };
         let changed_files = self.changed_files([basis.graph().shape().bundle(), document.bundle]).await?;
         let (preview, upload, demand) = self.plan_revision(basis, &command, document).await?;
+        let asks_again = preview.steps.iter().any(|step| step.action == RetryAction::Run(RetryReason::AsksAgain));
+        let restarts =
+            asks_again && preview.steps.iter().any(|step| step.action == RetryAction::Run(RetryReason::InChild));
         let plan = plan_view(command.run, preview, changed_files);
-        let reply = if options.dry_run { None } else { Some(self.commit_revision(command, upload, demand).await?) };
+        let explain = |mut problem: Problem| {
+            if restarts && problem.kind == Kind::ConfirmationRequired && !plan.irrevocable.is_empty() {
+                problem.detail += ". An approval asks again, which restarts the unfinished sub-graphs after it; \
+                                   --bypass-approvals keeps its answer and their finished steps";
+            }
+            problem
+        };
+        let reply = if options.dry_run {
+            None
+        } else {
+            Some(self.commit_revision(command, upload, demand).await.map_err(explain)?)
+        };
         self.retried(&id, reply.as_ref(), Some(plan)).await
     }
 
@@ -195,6 +212,9 @@ impl Api {
     ) -> Result<(RetryPreview, Upload, Demand), Problem> {
         let (limits, from) = (self.shared.settings.current().limits, command.from.clone());
         let bypasses = command.revision.as_ref().is_some_and(|revision| revision.bypass_approvals);
+        // A scheduled run records only the values of its trigger.
+        let lacks_params = (basis.graph().shape().params().is_none() && basis.graph().revision() == 1)
+            || self.shared.replica.read(|state| state.schedule_of(command.graph).is_some());
         let plan = move || {
             let (preview, bytes) = basis.preview_revision(&document, &from, bypasses, &limits)?;
             let (nodes, child_bytes) = preview.extent;
@@ -203,7 +223,7 @@ impl Api {
                     format!("with its sub-graphs, the revision would have {nodes} nodes and {child_bytes} bytes");
                 return Err(Problem::new(Kind::TooLarge, format!("{detail}, which exceeds the limits of one graph")));
             }
-            if preview.has_changes && basis.graph().shape().params().is_none() && basis.graph().revision() == 1 {
+            if preview.has_changes && lacks_params {
                 require_all_params(&document)?;
             }
             Ok((preview, Upload::new(&bytes, part_bytes(&limits)), Demand::of_graph(&document, bytes.len())))

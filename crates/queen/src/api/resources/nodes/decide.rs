@@ -1,5 +1,6 @@
 //! Records an operator's decision about an instance whose outcome is unknown.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use antfarm_api::Verdict as Requested;
@@ -7,14 +8,16 @@ use antfarm_api::requests::{DecideRequest, NoQuery};
 use antfarm_api::view;
 use antfarm_api::views::{JsonText, NodeDecision};
 use antfarm_model::Fence;
-use antfarm_scheduler::{Command, Decision, Reply, Rule, Verdict};
+use antfarm_scheduler::{Command, Decision, InstanceId, Reply, Rule, Verdict};
 use axum::Json;
 use axum::extract::Path;
 use bytes::Bytes;
+use serde::de::IgnoredAny;
 
 use crate::api::Api;
 use crate::api::http::extract::json;
 use crate::api::http::problem::Problem;
+use crate::api::resources::graphs::snapshot::{GraphSnapshot, NodeRef};
 use crate::config::Size;
 
 /// Maximum size of a decision's `by` and `why` fields.
@@ -31,9 +34,11 @@ pub(crate) async fn post(
     let snapshot = api.unless_archived(&id, Api::snapshot).await?;
     let instance = snapshot.instance_id(&node)?;
     let is_correction = request.verdict == Requested::Succeed && snapshot.graph.can_be_corrected(instance);
+    let unusable = if is_correction { check_users(&snapshot, instance, &body) } else { Ok(()) };
     drop(snapshot);
     if is_correction {
         api.require_level(Rule::Revisions.since(), "`succeed` for a failed node").await?;
+        unusable?;
     }
     let verdict = match (request.verdict, request.result) {
         (Requested::Retry, None) => Verdict::Retry { assume_ended: request.assume_ended },
@@ -55,6 +60,25 @@ pub(crate) async fn post(
     };
     let reply = api.propose(Command::Decide(decision)).await?;
     api.decided_node(&id, &node, &reply)
+}
+
+/// A decision cannot be taken back, so refuses one that would leave a later node without what it needs.
+fn check_users(snapshot: &GraphSnapshot, id: InstanceId, body: &[u8]) -> Result<(), Problem> {
+    // The request's type cannot tell a result of null from none.
+    let has_result =
+        serde_json::from_slice::<BTreeMap<String, IgnoredAny>>(body).is_ok_and(|it| it.contains_key("result"));
+    let mut users = snapshot.graph.shape().users_of(id.node, id.index);
+    let Some((node, takes_outputs)) = users.find(|(_, takes_outputs)| *takes_outputs || !has_result) else {
+        return Ok(());
+    };
+    let user = snapshot.name(NodeRef { node, index: None });
+    Err(Problem::conflict(if takes_outputs {
+        format!(
+            "{user} takes the outputs of this node, and a decision cannot supply files: let the node fetch them, with `antfarm graph retry --with FILE`"
+        )
+    } else {
+        format!("{user} uses the result of this node: give it with --result, even if it is null")
+    }))
 }
 
 impl Api {

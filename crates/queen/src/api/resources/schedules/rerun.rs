@@ -28,6 +28,8 @@ pub(crate) async fn rerun(api: Api, Path(id): Path<String>, _: NoQuery, body: By
     // The history also has the times of an earlier timing.
     let started = record.history().filter(|entry| entry.kind != RunKind::Manual).map(|entry| entry.times.first);
     let started: Vec<WallTime> = started.filter(|time| range.contains(time)).collect();
+    let triggered = api.triggered_runs(&record, &calendar);
+    let (first, last) = (*range.start(), *range.end());
     let list = move || {
         let mut times: BTreeSet<ScheduledTime> = past_times(&calendar, range, now)?.into_iter().collect();
         times.extend(started.into_iter().map(|time| calendar.localize(time)));
@@ -37,6 +39,11 @@ pub(crate) async fn rerun(api: Api, Path(id): Path<String>, _: NoQuery, body: By
     for time in api.shared.env.blocking(list).await? {
         runs.extend(api.past_run(&record, time).await?.map(|run| (time, run)));
     }
+    // A trigger's time has milliseconds. Without them, it matches if nothing else does.
+    let is_exact = !runs.is_empty() || triggered.iter().any(|(time, _)| (first..=last).contains(&time.at));
+    let rounded = |at: WallTime| if is_exact { at } else { WallTime(at.0 - at.0 % 1_000) };
+    runs.extend(triggered.into_iter().filter(|(time, _)| (first..=last).contains(&rounded(time.at))));
+    runs.sort_by_key(|(time, _)| time.at);
     match &mut runs[..] {
         [(_, run)] if request.options.dry_run && matches!(run.state.as_str(), "queued" | "running" | "paused") => {}
         [(time, run)] => api.continue_run(&record, *time, run, &request).await?,
@@ -48,6 +55,23 @@ pub(crate) async fn rerun(api: Api, Path(id): Path<String>, _: NoQuery, body: By
 }
 
 impl Api {
+    /// The manual runs whose graphs are still there, except those that repeat another time.
+    fn triggered_runs(&self, record: &ScheduleRecord, calendar: &Calendar) -> Vec<(ScheduledTime, PastRun)> {
+        self.shared.replica.read(|state| {
+            let manual = record.history().filter(|entry| entry.kind == RunKind::Manual);
+            let runs = manual.filter_map(|entry| {
+                let RunOutcome::Started { graph, id, .. } = &entry.outcome else { return None };
+                let (graph, time) = (state.graph(*graph)?, calendar.localize(entry.times.first));
+                let is_repeat =
+                    graph.shape().params().is_some_and(|given| given.contains_key(Schedule::TIME_PARAMS[0]));
+                let (state, run) = (graph.state().as_str().to_owned(), Some(graph.run()));
+                (!is_repeat)
+                    .then(|| (time, view!(PastRun { time: time.local_time(), graph: id.to_string(), state, run })))
+            });
+            runs.collect()
+        })
+    }
+
     /// The latest graph for a scheduled time; `None` if the time has had none.
     async fn past_run(&self, record: &ScheduleRecord, time: ScheduledTime) -> Result<Option<PastRun>, Problem> {
         let repeat = repeat_requests(time.at).map_while(|request| record.triggered_by(request)).last();
@@ -90,9 +114,16 @@ impl Api {
         }
         let (snapshot, limits) = (self.snapshot(&run.graph)?, self.shared.settings.current().limits);
         let (id, schedule) = (snapshot.graph.shape().graph().id.clone(), record.definition().clone());
-        let compiled = self.run_with_parse_permit(move || schedule.run_graph(id, time, &limits)).await?;
-        let mut document = compiled.map_err(Problem::invalid)?;
-        document.bundle = record.bundle();
+        // A manual run keeps the values of its trigger. All others come from the schedule.
+        let is_scheduled = id == schedule.run_id(time.at);
+        let given =
+            snapshot.graph.shape().params().filter(|_| !is_scheduled).map(|it| (**it).clone()).unwrap_or_default();
+        let own = given.iter().filter(|(name, _)| !Schedule::TIME_PARAMS.contains(&name.as_str()));
+        let own = own.filter_map(|(name, value)| Some((name.clone(), value.clone()?))).collect();
+        let compile = move || schedule.with_params(&own, &limits)?.run_graph(id, time, &limits);
+        let mut document = self.run_with_parse_permit(compile).await?.map_err(Problem::invalid)?;
+        (document.bundle, document.params) = (record.bundle(), given);
+        document.params.retain(|_, value| value.is_some());
         let retry = self.continue_graph(snapshot, &request.options, Some(document)).await?.view;
         (run.state, run.run, run.retry) = (retry.graph.state.clone(), retry.graph.run, Some(retry));
         Ok(())
@@ -110,10 +141,10 @@ impl Api {
             return Ok(());
         }
         if !request.repeat_all {
-            let graph = &run.graph;
+            let PastRun { graph, state, .. } = run;
             let detail = format!(
-                "{graph} has been archived or removed, so all its nodes would run again, including irrevocable ones, \
-                 with new idempotency keys: confirm with --repeat-all"
+                "{graph} ({state}) has been archived or removed, so all its nodes would run again, including irrevocable \
+                 ones, with new idempotency keys: confirm with --repeat-all"
             );
             return Err(Problem::new(Kind::ConfirmationRequired, detail));
         }

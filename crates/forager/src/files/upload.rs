@@ -21,7 +21,7 @@ const LOCAL_TRIES: u32 = 8;
 const FIRST_PAUSE: Duration = Duration::from_secs(1);
 
 /// How long the files of a failed attempt may delay its report, and with that its retry.
-const KEEP_TIMEOUT: Duration = Duration::from_secs(120);
+const KEEP_TIMEOUT: Duration = Duration::from_mins(2);
 
 /// The outputs that an attempt must store.
 #[derive(Debug, Clone, PartialEq, Eq)]

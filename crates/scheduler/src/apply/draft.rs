@@ -49,8 +49,11 @@ pub(crate) struct Content {
 #[derive(Debug, Default)]
 pub struct Drafts {
     graphs: VecDeque<Draft>,
-    revisions: Vec<(Vec<Arc<[u8]>>, Box<Prepared>)>,
+    revisions: Vec<(Parts, Box<Prepared>)>,
 }
+
+/// The uploaded parts of a document.
+type Parts = Vec<Arc<[u8]>>;
 
 impl Draft {
     /// Decodes the graph from the concatenation of `parts`. O(n log n).

@@ -57,7 +57,7 @@ impl Starts {
 
     pub(crate) fn extend(&mut self, Self { from, touched, guards, asks }: Self) {
         self.from.extend(from);
-        touched.into_iter().for_each(|(node, indexes)| self.touched.entry(node).or_default().extend(indexes));
+        for (node, indexes) in touched { self.touched.entry(node).or_default().extend(indexes); }
         self.guards.extend(guards);
         self.asks.extend(asks);
     }

@@ -114,7 +114,7 @@ impl Attempts {
                 return self.keep_files_or_close(report, cluster);
             }
             (Ok(stored), _) => {
-                Arc::make_mut(report.details.get_or_insert_default()).kept_files = Some(Box::new(stored))
+                Arc::make_mut(report.details.get_or_insert_default()).kept_files = Some(Box::new(stored));
             }
             (Err(Failure { message, .. }), _) => {
                 let why = message[..message.floor_char_boundary(KEEP_ERROR_BYTES)].replace(char::is_control, " ");

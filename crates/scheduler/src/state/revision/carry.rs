@@ -224,7 +224,7 @@ fn push_instances(
     let adopt = |one: &Instance| match one.stage {
         Stage::Tolerated if !is_optional => Instance { stage: Stage::None, ..one.clone() },
         Stage::InChild | Stage::Filtered if !is_same => Instance { stage: Stage::None, ..one.clone() },
-        _ => one.clone(),
+        Stage::None | Stage::Evaluating | Stage::Starting | Stage::InChild | Stage::Asking | Stage::Filtered | Stage::Tolerated => one.clone(),
     };
     for index in 0..count {
         let index = items.map_or(Some(index), |items| items.back(index)).filter(|_| expanded.is_none());

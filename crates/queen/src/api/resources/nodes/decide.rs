@@ -12,7 +12,7 @@ use antfarm_scheduler::{Command, Decision, InstanceId, Reply, Rule, Verdict};
 use axum::Json;
 use axum::extract::Path;
 use bytes::Bytes;
-use serde::de::IgnoredAny;
+use serde_json::value::RawValue;
 
 use crate::api::Api;
 use crate::api::http::extract::json;
@@ -66,7 +66,7 @@ pub(crate) async fn post(
 fn check_users(snapshot: &GraphSnapshot, id: InstanceId, body: &[u8]) -> Result<(), Problem> {
     // The request's type cannot tell a result of null from none.
     let has_result =
-        serde_json::from_slice::<BTreeMap<String, IgnoredAny>>(body).is_ok_and(|it| it.contains_key("result"));
+        serde_json::from_slice::<BTreeMap<String, &RawValue>>(body).is_ok_and(|it| it.contains_key("result"));
     let mut users = snapshot.graph.shape().users_of(id.node, id.index);
     let Some((node, takes_outputs)) = users.find(|(_, takes_outputs)| *takes_outputs || !has_result) else {
         return Ok(());

@@ -100,6 +100,7 @@ impl<'a> Run<'a> {
         let prefix = name_in(&parent.id, "");
         let content = |end: &'a RunEnd| {
             let own = end.instances.iter().filter(|one| one.id == parent.id || one.id.starts_with(&prefix));
+            let own = own.filter(|one| self.document().step(&one.node).is_some()); // a revision may remove some
             own.map(|one| (&one.id, (one, end.results.get(&one.id)))).collect::<BTreeMap<_, _>>()
         };
         let is_changed = self.from.iter().any(|from| from.starts_with(&prefix));

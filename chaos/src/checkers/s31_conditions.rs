@@ -30,6 +30,8 @@ fn check_guards(run: &Run<'_>, step: &Step, guarded: &Step) -> anyhow::Result<()
             .all(|one| run.releases(before, one) || (continues && !before.is_approval() && has_expired(one)));
         let in_time = run.result_fences(id).all(|other| other < *fence);
         ensure!(settled && in_time, "{node} (fence {fence}) started before {id} had succeeded");
+        let is_needless = before.when == When::Failure && run.follows_failure(before) == Some(false);
+        ensure!(!is_needless, "{node} started, but nothing before {id} has failed");
         // A node expires without waiting for its guards, and one with `when` is never kept after something that reruns.
         if run.history.obeys_guards && before.when == When::Success && !instances().any(has_expired) {
             ensure!(run.verdict(before, None) != Some(false), "{node} started, but the condition of {id} is false");
@@ -82,6 +84,9 @@ fn is_abandoned(evidence: &Evidence, run: &Run<'_>, line: &Line, start: &Line) -
 /// node, so any ancestor without a result has failed, expired, been stopped or been skipped by an `if`.
 fn check_trigger(run: &Run<'_>, step: &Step) -> anyhow::Result<()> {
     let (id, end) = (&step.id, run.end);
+    if step.when == When::Failure && run.outlives_failure(step) {
+        return Ok(()); // a removal is no reason to discard a result, and `check_guards` checks the successors
+    }
     let is_due = match step.when {
         When::Failure => run.follows_failure(step),
         When::AnySucceeded if run.lacks_success(step) => Some(false),

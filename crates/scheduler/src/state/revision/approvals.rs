@@ -86,10 +86,14 @@ impl GraphRecord {
         let (mut reused, mut leads_to_change) = (Vec::new(), vec![false; shape.node_count()]);
         // The nodes whose answers are discarded or already reported. Children come before their parents.
         let mut handled = BTreeSet::new();
+        let discarded: BTreeSet<u32> = plan.discarded.iter().copied().collect();
         for &PlannedNode { node, ref scope, reason, .. } in plan.nodes.iter().rev() {
             let (options, is_changed) = (shape.options(node), changed.contains_key(&node));
             let precedes_change = shape.successors(node).iter().any(|next| leads_to_change[next.node.0 as usize]);
-            let is_as_before = matches!(reason, Some(RetryReason::Unfinished | RetryReason::Outdated));
+            // A child that merely starts again differs only if its parent does.
+            let restarts = shape.owner(node).is_some_and(|child| discarded.contains(&child.no));
+            let is_as_before = matches!(reason, Some(RetryReason::Unfinished | RetryReason::Outdated))
+                || (restarts && reason == Some(RetryReason::Downstream));
             let differs =
                 options.approval().is_none() && reason.is_some() && (!is_as_before || is_changed || is_new_code);
             if differs || precedes_change || leads_to_change[node.0 as usize] {

@@ -54,6 +54,7 @@ fn document() -> Value {
 }
 
 /// Declares the query, body and response of each operation.
+#[expect(clippy::too_many_lines, reason = "one arm for each operation")]
 fn describe(operation: Operation, op: &mut Builder<'_>) {
     use Operation as O;
     let text = json!({"type": "string"});

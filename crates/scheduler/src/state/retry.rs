@@ -57,7 +57,9 @@ impl Starts {
 
     pub(crate) fn extend(&mut self, Self { from, touched, guards, asks }: Self) {
         self.from.extend(from);
-        for (node, indexes) in touched { self.touched.entry(node).or_default().extend(indexes); }
+        for (node, indexes) in touched {
+            self.touched.entry(node).or_default().extend(indexes);
+        }
         self.guards.extend(guards);
         self.asks.extend(asks);
     }

@@ -5,7 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use antfarm_model::{GraphDefinition, NodeNo};
+use antfarm_model::{GraphDefinition, NodeNo, When};
 
 use super::difference::Pair;
 use super::{Moves, Renumbering, approvals};
@@ -95,8 +95,10 @@ impl Carrier<'_, '_> {
         let items = pair.and_then(Pair::item_moves);
         let is_skipped =
             |record: &GraphRecord, node| record.distinct_instances(node).all(|one| one.state == InstanceState::Skipped);
+        // The dependencies of a node with `when: failure` are part of its guard: the one that had failed may be gone.
+        let rests_on_dependencies = |it: Pair<'_>| is_skipped(old, it.old.1) || it.new.0.when(node) == When::Failure;
         let has_other_guard =
-            pair.is_some_and(|it| it.has_other_guard() || (is_skipped(old, it.old.1) && !it.has_same_dependencies()));
+            pair.is_some_and(|it| it.has_other_guard() || (rests_on_dependencies(it) && !it.has_same_dependencies()));
         let has_other_action = pair.is_some_and(|it| !it.has_same_action());
         let Carried { record, moves, starts, changed, .. } = &mut self.new;
         let was_tolerated =
@@ -224,7 +226,13 @@ fn push_instances(
     let adopt = |one: &Instance| match one.stage {
         Stage::Tolerated if !is_optional => Instance { stage: Stage::None, ..one.clone() },
         Stage::InChild | Stage::Filtered if !is_same => Instance { stage: Stage::None, ..one.clone() },
-        Stage::None | Stage::Evaluating | Stage::Starting | Stage::InChild | Stage::Asking | Stage::Filtered | Stage::Tolerated => one.clone(),
+        Stage::None
+        | Stage::Evaluating
+        | Stage::Starting
+        | Stage::InChild
+        | Stage::Asking
+        | Stage::Filtered
+        | Stage::Tolerated => one.clone(),
     };
     for index in 0..count {
         let index = items.map_or(Some(index), |items| items.back(index)).filter(|_| expanded.is_none());

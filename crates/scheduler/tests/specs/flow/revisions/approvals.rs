@@ -115,3 +115,28 @@ fn an_approval_cannot_vanish_from_a_sub_graph_that_never_started() {
         assert_eq!(p.fail("first").try_revise(&nested("send: {tool: work}", "1")), bypasses("s"));
     });
 }
+
+#[test]
+fn the_successor_of_a_kept_handler_does_not_start_once_the_failed_node_is_removed() {
+    let graph = |bad: &str, after: &str| {
+        let handler =
+            format!("alert: {{tool: work, when: failure, after: [{after}]}}, page: {{tool: work, after: alert}}");
+        format!("on_failure: continue, nodes: {{good: {{tool: work}}, {bad} {handler}}}")
+    };
+    specify(&graph("bad: {tool: work},", "good, bad"), |p| {
+        p.succeed("good", "0").fail("bad").succeed("alert", "0").fail("page");
+        assert!(p.revise(&graph("", "good")).running().is_empty());
+    });
+}
+
+#[test]
+fn an_answer_stays_if_a_later_sub_graph_only_starts_again() {
+    let graph = |more: &str| {
+        let clean = "clean: {when: always, after: send, graph: {nodes: {a: {tool: work}}}}";
+        format!("on_failure: continue, nodes: {{{GO}, send: {{tool: work, after: go}}, {clean}, {more}}}")
+    };
+    specify(&graph(""), |p| {
+        p.approve("go").fail("send").succeed("clean.a", "0");
+        assert_eq!(p.revise(&graph("other: {tool: work}")).running(), ["send", "other"]);
+    });
+}

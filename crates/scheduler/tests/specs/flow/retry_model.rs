@@ -200,7 +200,9 @@ fn compare_revisions(all: &[Node], edits: &[Edit], keeps_answers: bool, budget: 
     let p = &mut Pipeline::at_level(&document(&all, 0), budget, FeatureLevel::V4);
     let mut ends = actual(&all, p, Pipeline::step);
     for (version, (len, changed, rotation)) in (1..).zip(edits) {
-        changed.iter().for_each(|at| all[*at].version = version);
+        for at in changed {
+            all[*at].version = version;
+        }
         let graph = &all[..*len];
         let differs = |at: &usize| ends.get(*at).is_none_or(|end| changed.contains(at) && *end != End::Skipped);
         let from: Vec<usize> = (0..*len).filter(differs).collect();

@@ -49,6 +49,7 @@ fn each_failed_attempt_keeps_its_own_files_through_a_revision_and_a_leader_kill(
     assert!(
         cluster.antfarm(&["node", "decide", "g/forgetful", "succeed"]).exits(4).stderr.contains("cannot supply files")
     );
+    assert!(cluster.antfarm(&["node", "explain", "g/test"]).exits(0).stdout.contains("has kept files"));
     let _ = cluster.antfarm(&["node", "files", "g/fine", "--failed"]).exits(4);
     assert!(cluster.antfarm(&["node", "show", "g/nothing"]).exits(0).stdout.contains("matches no file"));
 

@@ -51,9 +51,11 @@ pub(crate) async fn show(
         let name = snapshot.name(NodeRef { index: Some(index), ..node_ref });
         let is_masked = graph.instance(node_ref.node, index).is_some_and(Instance::has_masked_result);
         let condition = snapshot.condition_with_values(NodeRef { index: Some(index), ..node_ref });
-        (instance, name, explain_dependencies(graph, now, instance).zip(state), is_masked, condition)
+        let last = graph.instance(node_ref.node, index).and_then(|one| one.closed.last());
+        let has_kept_files = last.is_some_and(|last| snapshot.kept_files(instance, last.fence).is_some());
+        (instance, name, explain_dependencies(graph, now, instance).zip(state), (is_masked, has_kept_files), condition)
     };
-    let (instance, name, found, is_masked, condition) = if may_read_results {
+    let (instance, name, found, (is_masked, has_kept_files), condition) = if may_read_results {
         api.shared.env.blocking(move || build(&snapshot)).await
     } else {
         api.build_view(snapshot, build).await
@@ -96,6 +98,11 @@ pub(crate) async fn show(
     if is_masked && state == InstanceState::Succeeded {
         view.explanation += MASKED;
         view.change = Some(AVOID_MASKING.to_owned());
+    }
+    if has_kept_files && archived.is_none() && state != InstanceState::Succeeded {
+        let path = format!("{id}/{}", view.id);
+        view.explanation =
+            format!("{}\nits last attempt has kept files: `antfarm node files '{path}' --failed`", view.explanation);
     }
     explain_full_disk(&api, &explained.reason, &mut view);
     explain_shortage(&api, instance, state, &mut view);

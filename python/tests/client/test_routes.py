@@ -187,6 +187,7 @@ def test_a_failed_night_continues_with_the_current_definition(client, name):
     apply("exit 1")
     client.backfill_schedule(name, "2020-02-29", "2020-02-29")
     run = f"{name}-20200229T000000Z"
+    wait_until(lambda: run in [graph["id"] for graph in client.graphs()])
     assert client.wait(run)["state"] == "failed"
     apply("echo $DAY")
     assert [one["graph"] for one in client.rerun_schedule(name, datetime.date(2020, 2, 29))["runs"]] == [run]

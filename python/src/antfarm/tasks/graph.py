@@ -126,11 +126,13 @@ class Graph:
         read(options, ResumeOptions)
         if (resume and id is None) or (options and not resume):
             raise GraphError("resume=True needs the id of the run" if resume else f"{min(options)} needs resume=True")
-        client, earlier = self._connect(client), None
-        with suppress(NotFoundError):
-            earlier = client.graph(id) if resume and id else None
+        earlier = None
+        if resume and id:
+            client = self._connect(client)
+            with suppress(NotFoundError):
+                earlier = client.graph(id)
         submission = self._prepare(params, earlier)
-        run = submission.new_run(id, client)
+        run = submission.new_run(id, self._connect(client))
         if earlier is None or earlier.get("finished_at") is None:
             return run, partial(submission.submit, run)
         return run, partial(submission.resume, run, earlier, options)

@@ -9,6 +9,7 @@ from typing import Any, Literal, cast
 
 from antfarm.client import views
 from antfarm.client._bundles import Bundles, Files
+from antfarm.client._graphs import once_stopped
 from antfarm.client._messages import route
 
 
@@ -72,13 +73,19 @@ class Schedules(Bundles):
         at = at.isoformat() if isinstance(at, date) else at
         options = {
             "from": [from_nodes] if isinstance(from_nodes, str) else list(from_nodes),
-            "dry_run": dry_run,
             "repeat_irrevocable": repeat_irrevocable,
             "bypass_approvals": bypass_approvals,
             "by": os.environ.get("USER") if by is None else by,
         }
-        body = {"from": at, "to": at, "repeat_all": repeat_all, "options": options}
-        return self._call(views.Reruns, route("POST /v1/schedules/{id}/rerun", schedule, body=body))
+
+        def send(**more: object) -> views.Reruns:
+            body = {"from": at, "to": at, "repeat_all": repeat_all, "options": {**options, **more}}
+            return self._call(views.Reruns, route("POST /v1/schedules/{id}/rerun", schedule, body=body))
+
+        # The number of the graph's current run makes a resent request harmless.
+        planned = send(dry_run=True)
+        number = next((run.get("run") for run in planned.get("runs", [])), None)
+        return planned if dry_run else once_stopped(lambda: send(run=number))
 
     def delete_schedule(self, schedule: str) -> None:
         """Deletes a schedule. Its graphs remain."""

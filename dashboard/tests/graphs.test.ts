@@ -44,7 +44,7 @@ test("a revision replaces the picture, and its attempts say who made it", async 
   await expect(await page.request.post("v1/graphs/etl/runs?run=1&by=ada", { data })).toBeOK();
   await expect(page.getByLabel("Summary")).toContainText("revision 2 by ada");
   await expect(page.getByRole("region", { name: "Graph" }).getByRole("link", { name: /check/ })).toBeVisible();
-  await expect(page.getByLabel("Attempts")).toContainText("revision 2 by ada");
+  await expect(page.getByRole("table", { name: "Attempts" })).toContainText("revision 2 by ada");
 });
 
 test("a node with an unknown outcome is decided", async ({ page, cluster }) => {

@@ -3,7 +3,7 @@
 import os
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from time import monotonic, sleep
-from typing import Any, Literal, cast
+from typing import Any, Literal, TypeVar, cast
 
 from antfarm.client import views
 from antfarm.client._bundles import Bundles, Files
@@ -123,7 +123,10 @@ def param_query(params: Mapping[str, object] | None) -> dict[str, object]:
     return {f"param.{name}": "null" if value is None else value for name, value in (params or {}).items()}
 
 
-def once_stopped(send: Callable[[], views.RetriedGraph]) -> views.RetriedGraph:
+T = TypeVar("T")
+
+
+def once_stopped(send: Callable[[], T]) -> T:
     """Repeats a request while the graph's cancelled attempts are stopping."""
     deadline = monotonic() + ATTEMPTS_STOP_SECONDS
     while True:

@@ -65,16 +65,15 @@ pub(crate) async fn start_run(
     body: Bytes,
 ) -> Result<Indexed<GraphRetry>, Problem> {
     let (options, about_document) = run_options(query)?;
-    if let Some((key, _)) = about_document.first().filter(|_| body.is_empty()) {
-        return Err(Problem::bad_request(format!(
-            "the query parameter `{key}` is unknown, or needs a document as the body"
-        )));
-    }
+    let needs_document = about_document.first().map(|(key, _)| key.clone());
+    let mut reading = read_options(&headers, about_document)?;
     let snapshot = api.unless_archived(&id, Api::snapshot).await?;
     if body.is_empty() {
+        if let Some(key) = needs_document {
+            return Err(Problem::bad_request(format!("the query parameter `{key}` needs a document as the body")));
+        }
         return api.continue_graph(snapshot, &options, None).await;
     }
-    let mut reading = read_options(&headers, about_document)?;
     let (shape, _room) = (snapshot.graph.shape(), api.reserve_for_document(&body).await?);
     if reading.id.replace(shape.graph().id.clone()).is_some() {
         return Err(Problem::bad_request("a revision keeps the graph's id; leave the query parameter `id` out"));

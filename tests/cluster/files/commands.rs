@@ -168,7 +168,7 @@ fn submit_and_schedule_apply_pack_the_bundle_that_check_reports_within_the_clust
     assert_eq!(cluster.antfarm(&["store", "status", "--json"]).exits(0).json()["bundles"], 1);
 
     project.write("fit.sh", "true\n");
-    assert_mentions(&cluster.antfarm(&["submit", param, &graph]).exits(4), &["`files`", "--unique"]);
+    assert_mentions(&cluster.antfarm(&["submit", param, &graph]).exits(4), &["`files`", "graph retry g --with FILE"]);
     assert_mentions(&cluster.antfarm(&["schedule", "apply", param, &named]).exits(0), &["named updated"]);
     project.write("lib/weights.bin", &"w".repeat(2 << 20));
     for command in [&["submit", "--unique", param, &graph][..], &["schedule", "apply", param, &named]] {

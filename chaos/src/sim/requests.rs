@@ -105,6 +105,7 @@ async fn run(harness: &Harness, plan: &Plan, conditions: Conditions) -> anyhow::
     // The leader is predictable only if transfers alone change it, and each transfer has an idempotency key.
     let models_leader = !conditions.crashes && conditions.level >= FeatureLevel::V3;
     routes_of.retain(|subject, _| *subject != Subject::Leader || models_leader);
+    routes_of.retain(|subject, _| *subject != Subject::Continued || conditions.level >= FeatureLevel::V4);
     routes_of.retain(|subject, _| {
         !matches!(
             subject,

@@ -30,6 +30,10 @@ const PORT_BASE: u32 = 9_000;
 /// The unique id of another cluster, which has one object in the store.
 const INHERITED: &str = "0123456789abcdef0123456789abcdef";
 
+/// The day of the schedule `continued` that has a run, and the graph of that run.
+const CONTINUED_DAY: &str = "2001-01-15";
+const CONTINUED_GRAPH: &str = "continued-20010115T120000Z";
+
 /// The interval between looks at the marker. An adoption takes longer, because it first writes to the store.
 const MARKER_POLL: Duration = Duration::from_millis(2);
 
@@ -63,6 +67,9 @@ impl<'a> Calls<'a> {
         for id in ["approved", "rejected"].into_iter().filter(|_| level >= FeatureLevel::V3) {
             let graph = json!({"id": id, "nodes": {"n": {"approval": {"prompt": "Continue?"}}}});
             direct.submit_graph(graph.to_string(), JSON).await?;
+        }
+        if level >= FeatureLevel::V4 {
+            run_one_day(&direct).await?;
         }
         let lost = &harness.foragers()[1];
         let graph = json!({"id": "decided", "nodes": {"n": {"tool": "endless", "pin": lost.name}}});
@@ -156,6 +163,13 @@ impl<'a> Calls<'a> {
                 json!({"graphs": ids.map(|id| json!({"id": id, "nodes": graph(number)["nodes"]}))})
             }
             O::RetryGraph => json!({"run": change.run()}),
+            O::StartRun => {
+                let path = format!("/v1/graphs/{CONTINUED_GRAPH}/runs?run={}&from=n", seen.count);
+                return Ask::change(operation.method(), path);
+            }
+            O::RerunSchedule => {
+                json!({"from": CONTINUED_DAY, "to": CONTINUED_DAY, "options": {"run": seen.count, "from": ["n"]}})
+            }
             O::DecideNode => json!({"verdict": "succeed", "fence": self.fence, "result": number}),
             O::ApproveNode | O::RejectNode => json!({"why": number.to_string()}),
             O::CreateToken => json!({"role": "read", "sha256": TokenHash::of(&number.to_le_bytes()).to_string()}),
@@ -169,6 +183,7 @@ impl<'a> Calls<'a> {
         };
         let name = match operation {
             O::DecideNode => "decided".to_owned(),
+            O::RerunSchedule => "continued".to_owned(),
             O::ApproveNode => "approved".to_owned(),
             O::RejectNode => "rejected".to_owned(),
             O::DrainForager | O::UndrainForager => self.harness.foragers()[0].name.clone(),
@@ -222,6 +237,7 @@ impl<'a> Calls<'a> {
                     .collect()
             }
             Subject::Batches => self.get("/v1/graphs?search=batch").await?["graphs"].take(),
+            Subject::Continued => self.get(&format!("/v1/graphs/{CONTINUED_GRAPH}")).await?,
             Subject::Tool => self.get("/v1/tools/subject").await?,
             Subject::Store => json!(self.adoptions().await?),
             Subject::Inherited => self.get("/v1/store/inherited").await?,
@@ -264,6 +280,22 @@ impl<'a> Calls<'a> {
     }
 }
 
+/// Creates the schedule `continued`, and waits until its run for one past day has finished.
+async fn run_one_day(client: &Client) -> anyhow::Result<()> {
+    let schedule = json!({"cron": "0 12 15 * *", "overlap": "allow", "graph": {"nodes": {"n": {"tool": "noop"}}}});
+    let day = json!({"from": CONTINUED_DAY, "to": CONTINUED_DAY});
+    for (route, body) in [(Operation::PutSchedule, schedule), (Operation::BackfillSchedule, day)] {
+        let path = route.path().replace("{id}", "continued");
+        client.ask(&Ask::change(route.method(), path).with_body(body.to_string(), JSON)).await?;
+    }
+    let deadline = Instant::now() + READ_TIMEOUT;
+    while !client.show_graph(CONTINUED_GRAPH).await.is_ok_and(|graph| graph.finished_at.is_some()) {
+        anyhow::ensure!(Instant::now() < deadline, "the scheduled run never finished");
+        sleep(Duration::from_millis(100)).await;
+    }
+    Ok(())
+}
+
 /// Lists each marker that a queen applies.
 async fn watch_markers(harness: Harness, markers: Arc<Mutex<Vec<StoreMarker>>>) {
     loop {
@@ -300,6 +332,7 @@ fn value(subject: Subject, view: &Json) -> anyhow::Result<Value> {
         },
         Subject::Drill => Value::new(phase()?, view["plan"].as_str().unwrap_or_default().parse()?, 0),
         Subject::Graph => Value::new(phase()?, 0, number(&view["run"])?),
+        Subject::Continued => Value::new(Phase::Active, 0, number(&view["run"])?),
         Subject::Leader => Value::new(Phase::Active, number(&view["leader"])?, 0),
         Subject::Level => Value::new(Phase::Active, number(&view["feature_level"])?, 0),
         Subject::LiveForager => Value::new(phase()?, 0, 0),

@@ -26,6 +26,8 @@ pub(super) enum Subject {
     Rejected,
     /// The graphs that batches add, two at a time. The second id is free only if the caller saw all earlier batches.
     Batches,
+    /// The graph of a scheduled run, which callers retry and revise. It finishes by itself, so only its runs count.
+    Continued,
 }
 
 /// The state of a subject.
@@ -89,6 +91,7 @@ impl Subject {
             O::ApproveNode => Self::Approved,
             O::RejectNode => Self::Rejected,
             O::SubmitBatch => Self::Batches,
+            O::StartRun | O::RerunSchedule => Self::Continued,
             _ => return None,
         })
     }
@@ -126,9 +129,10 @@ impl Change {
     }
 
     /// Whether this change may be refused in any state. A backfill is refused if its schedule changes during the
-    /// request, and an adoption if the marker does.
+    /// request, an adoption if the marker does, and a new run while the one before it is unfinished.
     pub(super) fn may_conflict(self) -> bool {
-        matches!(self.operation, Operation::BackfillSchedule | Operation::AdoptStore)
+        use Operation as O;
+        matches!(self.operation, O::BackfillSchedule | O::AdoptStore | O::StartRun | O::RerunSchedule)
     }
 
     /// The subject's state after this change, or `None` if the change must be refused.
@@ -157,6 +161,7 @@ impl Change {
             O::DecideNode | O::ApproveNode | O::RejectNode => {
                 (phase == Paused).then_some(Value::new(Ended, self.number, 0))
             }
+            O::StartRun | O::RerunSchedule => Some(if count == self.seen.count { counted } else { value }),
             O::AdoptStore => Some(counted),
             O::SubmitBatch => (count == self.seen.count).then_some(Value::new(Active, 0, count + 2)),
             O::RevokeForager | O::PruneStore => Some(value.with(Ended)),

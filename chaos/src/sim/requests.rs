@@ -215,7 +215,7 @@ mod tests {
 
     #[test]
     fn every_state_changing_route_is_linearizable_with_late_and_repeated_requests() {
-        run_seeds(0..6).expect("seeds 0 to 5");
+        run_seeds(0..12).expect("seeds 0 to 11");
     }
 
     #[test]

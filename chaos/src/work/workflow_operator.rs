@@ -217,8 +217,10 @@ impl<S: OperatorContext> WorkflowOperator<S> {
                     self.record(WorkflowEvent::Retried { retried: run, run: view.graph.run(), new: view.new });
                     return Some(Response::Accepted);
                 }
-                Err(ClientError::Refused(problem)) if problem.kind() == "confirmation-required" => {
-                    let is_about_approvals = problem.detail.contains("bypass");
+                Err(ClientError::Refused(problem))
+                    if matches!(problem.kind(), "confirmation-required" | "approval-bypassed") =>
+                {
+                    let is_about_approvals = problem.kind() == "approval-bypassed";
                     return Some(Response::ConfirmationRequired { is_about_approvals });
                 }
                 Err(ClientError::Refused(problem)) if revision.is_some() && matches!(problem.status, 400 | 422) => {

@@ -99,6 +99,7 @@ problem_types! {
         NoStore = "no-store", 409, retry: false, "The request needs an object store";
         FilesGone = "files-gone", 410, retry: false, "The files are missing from the store, or damaged";
         StoreUnavailable = "store-unavailable", 503, retry: true, "This queen cannot use the cluster's store";
+        ApprovalBypassed = "approval-bypassed", 409, retry: false, "Changed work could run under an earlier approval";
     }
 }
 

@@ -27,8 +27,8 @@ pub struct DecideRequest {
     /// With `retry`: assume that the attempt has stopped, even without proof.
     #[serde(default)]
     pub assume_ended: bool,
-    /// With `succeed`: the result.
-    #[serde(skip_serializing_if = "Option::is_none")]
+    /// With `succeed`: the result. A failed node whose result is used needs one, which may be null.
+    #[serde(default, deserialize_with = "even_if_null", skip_serializing_if = "Option::is_none")]
     #[cfg_attr(test, schema(value_type = Value, required = false))]
     pub result: Option<JsonText>,
     /// Who decided.
@@ -37,6 +37,10 @@ pub struct DecideRequest {
     /// The reason for the decision.
     #[serde(default)]
     pub why: String,
+}
+
+fn even_if_null<'de, D: serde::Deserializer<'de>>(deserializer: D) -> Result<Option<JsonText>, D::Error> {
+    JsonText::deserialize(deserializer).map(Some)
 }
 
 /// Runs a finished graph again.

@@ -16,7 +16,6 @@ use crate::client::Client;
 use crate::error::ClientError;
 use crate::files::FileStream;
 use crate::search::ROUND_PAUSE;
-use crate::store::or_unknown_route;
 use crate::transport::Ask;
 
 /// How long a queen has to start its response before the client tries the next one.
@@ -33,7 +32,7 @@ pub struct BackupStream {
 impl Client {
     /// Lists the verified automatic backups.
     pub async fn list_backups(&self) -> Result<Backups, ClientError> {
-        self.open(&Ask::read(Operation::ListBackups.path())).await.map_err(or_unknown_route)?.json().await
+        self.open(&Ask::read(Operation::ListBackups.path())).await.map_err(ClientError::or_unknown_route)?.json().await
     }
 
     /// Downloads the automatic backup with this index, compressed with gzip.

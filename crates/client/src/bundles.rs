@@ -9,7 +9,6 @@ use hyper::Method;
 use crate::address::{path, with_query};
 use crate::client::Client;
 use crate::error::ClientError;
-use crate::store::or_unknown_route;
 use crate::transport::Ask;
 
 impl Client {
@@ -41,7 +40,7 @@ impl Client {
     /// a graph or schedule uses it. A large upload may take longer than the client's timeout.
     pub async fn put_bundle(&self, archive: impl Into<Bytes>) -> Result<BundleView, ClientError> {
         let ask = Ask::post(Operation::PutBundle.path(), archive, "application/x-tar");
-        self.ask(&ask).await.map_err(or_unknown_route)?.json()
+        self.ask(&ask).await.map_err(ClientError::or_unknown_route)?.json()
     }
 
     /// Keeps a bundle for another ten minutes. Returns `None` if the cluster does not have it.

@@ -44,7 +44,8 @@ impl ClientError {
         Self::Refused(Problem::new(antfarm_api::ProblemType::FeatureLevelTooLow, detail.to_owned()))
     }
 
-    /// Like [`Self::or_old_queen`], for a route that also answers 404 if its subject does not exist.
+    /// Replaces the 404 for an unknown route with a hint to upgrade. Released queens give it the same problem type as a
+    /// missing subject, so only its text, which names the OpenAPI document in every release, tells them apart.
     pub(crate) fn or_unknown_route(self) -> Self {
         let is_unknown = matches!(&self, Self::Refused(problem) if problem.detail.contains("/openapi.json"));
         if is_unknown { self.or_old_queen(404) } else { self }

@@ -203,7 +203,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_404_advises_an_upgrade_only_if_the_queen_has_no_routes_for_files() {
-        let not_found = MockResponse::problem(ProblemType::NotFound);
+        let not_found = MockResponse::unknown_route();
         for (store, kind) in [(not_found.clone(), ProblemType::FeatureLevelTooLow), (ok("{}"), ProblemType::NotFound)] {
             let client = queens().respond("a:1", not_found.clone()).respond("a:1", store).client();
             let error = download(&client).await.expect_err("it is refused");

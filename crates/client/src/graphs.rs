@@ -124,6 +124,7 @@ impl Client {
             ("dry_run", flag(options.dry_run)),
             ("repeat_irrevocable", flag(options.repeat_irrevocable)),
             ("bypass_approvals", flag(options.bypass_approvals)),
+            ("whole_plan", flag(options.whole_plan)),
             ("by", options.by.clone()),
         ];
         pairs.extend(options.from.iter().map(|node| ("from", Some(node.clone()))));

@@ -27,24 +27,24 @@ impl Client {
         bundle: Option<ContentDigest>,
     ) -> Result<ScheduleChange, ClientError> {
         let ask = Ask::change(Method::PUT, naming(&path(Operation::PutSchedule, &[id]), bundle));
-        self.ask(&ask.with_body(document, kind)).await.map_err(or_unknown_route)?.json()
+        self.ask(&ask.with_body(document, kind)).await.map_err(ClientError::or_unknown_route)?.json()
     }
 
     /// Lists schedules by id. The state filter is `active` or `paused`.
     pub async fn list_schedules(&self, page: &Page) -> Result<ScheduleList, ClientError> {
-        self.read(paged(page, Operation::ListSchedules.path())).await.map_err(or_unknown_route)
+        self.read(paged(page, Operation::ListSchedules.path())).await.map_err(ClientError::or_unknown_route)
     }
 
     /// Returns a schedule with its graph, its recent runs and the runs that block the next one.
     pub async fn show_schedule(&self, id: &str) -> Result<Schedule, ClientError> {
-        self.read(path(Operation::ShowSchedule, &[id])).await.map_err(or_unknown_route)
+        self.read(path(Operation::ShowSchedule, &[id])).await.map_err(ClientError::or_unknown_route)
     }
 
     /// Pauses or resumes a schedule. A pause drops the queued runs, and graphs that have started continue. Runs that
     /// were due during a pause do not start afterwards.
     pub async fn set_schedule_paused(&self, id: &str, paused: bool) -> Result<Schedule, ClientError> {
         let operation = if paused { Operation::PauseSchedule } else { Operation::ResumeSchedule };
-        self.post(path(operation, &[id]), &json!({})).await.map_err(or_unknown_route)
+        self.post(path(operation, &[id]), &json!({})).await.map_err(ClientError::or_unknown_route)
     }
 
     /// Runs a schedule's graph now. Choose `request_id` at random, and use it again after an unknown outcome.
@@ -63,29 +63,22 @@ impl Client {
         let request = TriggerRunRequest { request_id: Some(request_id), params };
         self.post(path(Operation::TriggerSchedule, &[id]), &request).await.map_err(|error| {
             let is_old = matches!(&error, ClientError::Refused(it) if it.detail.contains("unknown field `params`"));
-            if is_old { error.or_old_queen(StatusCode::BAD_REQUEST.as_u16()) } else { or_unknown_route(error) }
+            if is_old { error.or_old_queen(StatusCode::BAD_REQUEST.as_u16()) } else { error.or_unknown_route() }
         })
     }
 
     /// Queues a run for each past scheduled time in the requested range that has no graph.
     pub async fn backfill_schedule(&self, id: &str, request: &BackfillRequest) -> Result<Backfilled, ClientError> {
-        self.post(path(Operation::BackfillSchedule, &[id]), request).await.map_err(or_unknown_route)
+        self.post(path(Operation::BackfillSchedule, &[id]), request).await.map_err(ClientError::or_unknown_route)
     }
 
-    /// Continues a past run with the schedule's current definition, or with a dry run, lists the runs in a range.
+    /// Continues a past run with the schedule's current definition, or lists the runs in a range.
     pub async fn rerun_schedule(&self, id: &str, request: &RerunRequest) -> Result<Reruns, ClientError> {
         self.post(path(Operation::RerunSchedule, &[id]), request).await.map_err(ClientError::or_unknown_route)
     }
 
     /// Deletes a schedule. Its graphs remain.
     pub async fn delete_schedule(&self, id: &str) -> Result<(), ClientError> {
-        self.delete(path(Operation::DeleteSchedule, &[id])).await.map_err(or_unknown_route)
+        self.delete(path(Operation::DeleteSchedule, &[id])).await.map_err(ClientError::or_unknown_route)
     }
-}
-
-/// Turns a 404 for an unknown route into an upgrade hint. A 404 for an unknown schedule is recognized by its text and
-/// left unchanged.
-pub(crate) fn or_unknown_route(error: ClientError) -> ClientError {
-    let is_about_schedule = matches!(&error, ClientError::Refused(problem) if problem.detail.contains("no schedule"));
-    if is_about_schedule { error } else { error.or_old_queen(StatusCode::NOT_FOUND.as_u16()) }
 }

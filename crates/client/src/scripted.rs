@@ -52,6 +52,12 @@ impl MockResponse {
         Self::new(kind.status(), "", &serde_json::to_string(&Problem::new(kind, "cause".into())).expect("JSON"))
     }
 
+    /// What a released queen answers for a route that it lacks.
+    pub(crate) fn unknown_route() -> Self {
+        let problem = Problem::new(ProblemType::NotFound, "unknown path; /openapi.json lists the routes".into());
+        Self::new(problem.status, "", &serde_json::to_string(&problem).expect("JSON"))
+    }
+
     /// A response that promises more bytes than `body` has.
     pub(crate) fn truncated(body: &str) -> Self {
         Self {

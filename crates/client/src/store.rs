@@ -13,18 +13,21 @@ use crate::transport::Ask;
 impl Client {
     /// Returns the state of the store, and the cluster's limit for bundles. The cluster need not have a store.
     pub async fn store(&self) -> Result<StoreView, ClientError> {
-        self.read(path(Operation::ShowStore, &[])).await.map_err(or_unknown_route)
+        self.read(path(Operation::ShowStore, &[])).await.map_err(ClientError::or_unknown_route)
     }
 
     /// Makes the store that the leader is configured with the cluster's store. No object is copied.
     pub async fn adopt_store(&self) -> Result<StoreView, ClientError> {
-        self.ask(&Ask::change(Method::POST, Operation::AdoptStore.path())).await.map_err(or_unknown_route)?.json()
+        self.ask(&Ask::change(Method::POST, Operation::AdoptStore.path()))
+            .await
+            .map_err(ClientError::or_unknown_route)?
+            .json()
     }
 
     /// Lists the objects of other clusters in the store, such as the one that this cluster was restored from.
     pub async fn inherited(&self) -> Result<InheritedView, ClientError> {
         let stream = self.open(&Ask::read(Operation::PreviewPrune.path())).await;
-        stream.map_err(or_unknown_route)?.json().await
+        stream.map_err(ClientError::or_unknown_route)?.json().await
     }
 
     /// Deletes the objects of the cluster with the unique id `id`, except those of graphs that this cluster has. Returns
@@ -49,9 +52,4 @@ impl Client {
         };
         Err(self.store().await.err().filter(|old| old.is_problem(ProblemType::FeatureLevelTooLow)).unwrap_or(error))
     }
-}
-
-/// Turns the 404 for an unknown route into an upgrade hint.
-pub(crate) fn or_unknown_route(error: ClientError) -> ClientError {
-    if error.is_problem(ProblemType::NotFound) { error.or_old_queen(ProblemType::NotFound.status()) } else { error }
 }

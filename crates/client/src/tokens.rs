@@ -25,18 +25,19 @@ impl Client {
             sha256: hash.to_string(),
             expires_in: expires_in.map(|span| span.to_string()),
         };
-        self.put(path(Operation::CreateToken, &[name]), &request).await.map_err(or_unknown_route)
+        self.put(path(Operation::CreateToken, &[name]), &request).await.map_err(ClientError::or_unknown_route)
     }
 
     /// All tokens by name, including expired and revoked ones.
     pub async fn tokens(&self) -> Result<Vec<TokenView>, ClientError> {
-        let TokenList { tokens } = self.read(path(Operation::ListTokens, &[])).await.map_err(or_unknown_route)?;
+        let TokenList { tokens } =
+            self.read(path(Operation::ListTokens, &[])).await.map_err(ClientError::or_unknown_route)?;
         Ok(tokens)
     }
 
     /// The token that this client presents.
     pub async fn own_token(&self) -> Result<TokenView, ClientError> {
-        self.read(path(Operation::ShowOwnToken, &[])).await.map_err(or_unknown_route)
+        self.read(path(Operation::ShowOwnToken, &[])).await.map_err(ClientError::or_unknown_route)
     }
 
     /// Revokes a token. Needs feature level 2.
@@ -46,7 +47,7 @@ impl Client {
 
     /// Permanently revokes a forager name, registered or not. Needs feature level 2.
     pub async fn revoke_forager(&self, name: &str) -> Result<RevokedForager, ClientError> {
-        self.post(path(Operation::RevokeForager, &[name]), &json!({})).await.map_err(or_unknown_route)
+        self.post(path(Operation::RevokeForager, &[name]), &json!({})).await.map_err(ClientError::or_unknown_route)
     }
 
     /// All revoked forager names. A queen of version 0.1.0 has none.
@@ -57,8 +58,4 @@ impl Client {
             Err(error) => Err(error),
         }
     }
-}
-
-fn or_unknown_route(error: ClientError) -> ClientError {
-    error.or_old_queen(hyper::StatusCode::NOT_FOUND.as_u16())
 }

@@ -210,7 +210,7 @@ impl NodeDefinition {
 
     /// Whether the node has `keep_on_failure`.
     pub fn keeps_files(&self) -> bool {
-        self.options.as_ref().is_some_and(|options| !options.launch.keep_on_failure.is_empty())
+        self.options.as_ref().is_some_and(|options| options.launch.keeps_files())
     }
 
     /// The node's `graph`.

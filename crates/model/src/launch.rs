@@ -25,6 +25,11 @@ impl LaunchOptions {
         *self == Self::default()
     }
 
+    /// Whether a failed attempt stores files.
+    pub fn keeps_files(&self) -> bool {
+        !self.keep_on_failure.is_empty()
+    }
+
     /// An upper bound on the stored size of the variable parts, in bytes.
     pub fn bytes(&self) -> usize {
         let Self { secrets, keep_on_failure } = self;

@@ -67,6 +67,7 @@ struct Counters {
     outgrown: IntCounter,
     tolerated: IntCounter,
     output_bytes: IntCounter,
+    kept_bytes: IntCounter,
     deleted_objects: IntCounter,
     deleted_bytes: IntCounter,
     archived: IntCounterVec,
@@ -130,6 +131,7 @@ impl Default for Counters {
             ),
             tolerated: counter("antfarm_tolerated_failures_total", "Optional instances that failed or expired."),
             output_bytes: counter("antfarm_output_bytes_total", "Size of the committed output files, in bytes."),
+            kept_bytes: counter("antfarm_kept_file_bytes_total", "Size of the files that failed attempts kept."),
             deleted_objects: counter("antfarm_store_deleted_objects_total", "Objects deleted from the store."),
             deleted_bytes: counter("antfarm_store_deleted_bytes_total", "Size of the deleted objects, in bytes."),
             backup_failures: counter("antfarm_backup_failures_total", "Failed tries to take or delete a backup."),
@@ -231,6 +233,10 @@ impl Metrics {
     /// Counts the files that a result committed.
     pub(crate) fn outputs_committed(&self, bytes: u64) {
         self.0.output_bytes.inc_by(bytes);
+    }
+
+    pub(crate) fn files_kept(&self, bytes: u64) {
+        self.0.kept_bytes.inc_by(bytes);
     }
 
     /// Counts objects that this queen deleted from the store.

@@ -67,6 +67,7 @@ impl Command {
                 id: id.clone(),
                 request: *request,
                 params: BTreeMap::new(),
+                repeats: None,
             }),
             &Self::CancelGraph { graph } => Self::Cancel { graph, cleanup: None },
             &Self::ResumeGraph { graph } => Self::Resume { graph, deadlines: None },
@@ -102,7 +103,7 @@ impl Command {
                 let RetryCommand { graph, run, ref from, repeat_irrevocable, revision: _ } = **retry;
                 Self::RetryGraph(Retry { graph, run, from: from.first().copied(), repeat_irrevocable })
             }
-            Self::Schedule(ScheduleCommand::TriggerRun { id, request, params }) if params.is_empty() => {
+            Self::Schedule(ScheduleCommand::TriggerRun { id, request, params, repeats: None }) if params.is_empty() => {
                 Self::Schedule(ScheduleCommand::Trigger { id: id.clone(), request: *request })
             }
             &Self::Cancel { graph, cleanup: None } => Self::CancelGraph { graph },

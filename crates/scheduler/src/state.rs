@@ -81,7 +81,7 @@ pub use reply::Reply;
 pub(crate) use request::{Remembered, Requests, RequestsRecord, hash_pair};
 pub use request::{Request, RequestAnswer, RequestCounts, RequestError, RequestId};
 pub use resources::{ForagerCapacity, Observed, Reservation, UsageTotals};
-pub(crate) use restore::{Activated, Restore, RestoredGraph, RestoredRecord};
+pub(crate) use restore::{Activated, Continuation, Restore, RestoredRecord};
 pub use restore::{Predecessor, RestorePause, RestorePlan};
 pub(crate) use result_index::ResultIndex;
 pub use retry::RetryReason;
@@ -91,7 +91,7 @@ pub(crate) use revision::{Carried, CompileChild, Moved, Moves, Renumbering};
 pub use schedule::{
     Advance, Run, RunKind, RunOutcome, RunRecord, RunTotals, ScheduleEvent, ScheduleRecord, SkipReason, Times,
 };
-pub(crate) use schedule::{Next, Pause, Queued, Schedules, definition_bytes};
+pub(crate) use schedule::{Next, Pause, Queued, Schedules, Trigger, definition_bytes};
 pub use settings::{Policy, Settings};
 pub(crate) use shape::{
     Anchor, FileSupport, Origin, Outline, QueueKey, Requirements, Scheduled, Slot, Successor, ToolUse, files_bytes,

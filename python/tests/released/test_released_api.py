@@ -43,4 +43,6 @@ def extends(new, old):
 
 
 def parameters(signature):
-    return list(inspect.signature(eval(f"lambda {signature[1:-1]}: None")).parameters.values())
+    found = inspect.signature(eval(f"lambda {signature[1:-1]}: None")).parameters.values()
+    # Both defaults mean that the argument is omitted. `...` lets a function tell that from an explicit None.
+    return [it.replace(default=None) if it.default is Ellipsis else it for it in found]

@@ -8,7 +8,7 @@ import steps
 from clusters import kill_leader
 from scripts import python, write
 
-from antfarm import Graph, GraphError
+from antfarm import Graph, GraphError, GraphWarning
 from antfarm.errors import ConflictError
 
 SCRIPT = """
@@ -112,6 +112,41 @@ def test_a_failed_task_keeps_its_report(client, name, tmp_path):
     python("main.py", name, cwd=tmp_path)
     client.download(name, "check@failed", tmp_path / "kept")
     assert (tmp_path / "kept/report").read_text() == "why"
+
+
+def test_a_shift_is_refused_even_behind_a_thousand_other_steps(client, name):
+    def graph(*errors):
+        with Graph("g") as graph:
+            first = steps.throw.options(name="first")("ValueError")
+            for number in range(1001):
+                steps.throw.options(name=f"a{number}", after=[first])("ValueError")
+            for error in errors:
+                steps.throw.options(after=[first])(error)
+        return graph
+
+    graph("ValueError", "KeyError").run(id=name, check=False)
+    with pytest.raises(GraphError, match="matched by position"):
+        graph("OSError", "ValueError", "KeyError").plan(name)
+
+
+def test_a_failed_task_can_be_given_the_result_none(client, name):
+    client.submit({"id": name, "nodes": {"a": {"run": "exit 1"}, "b": {"tool": "echo", "args": [{"$ref": "a"}]}}})
+    client.wait(name)
+    fence = client.attempts(name, "a")[-1]["fence"]
+    with pytest.raises(ConflictError, match="b uses the result"):
+        client.decide(name, "a", "succeed", fence=fence)
+    assert client.decide(name, "a", "succeed", fence=fence, result=None)["state"] == "succeeded"
+
+
+def test_a_plan_has_the_warnings_of_its_graph(client, name):
+    def graph(**options):
+        with Graph("g") as graph:
+            steps.throw.options(**options)("ValueError")
+        return graph
+
+    graph().run(id=name, check=False)
+    with pytest.warns(GraphWarning, match="no forager"):
+        graph(requires={"nobody": "has-this"}).plan(name)
 
 
 def test_calls_that_would_shift_to_the_keys_of_others_are_refused(client, name):

@@ -136,6 +136,58 @@ fn two_builds_continue_a_graph_that_failed_under_0_2_0_on_its_old_forager() {
     continue_after_a_fix(&cluster, 1_000, upgrade, &["--param", "count=1000", "--param", "unit=t"]);
 }
 
+/// Runs [`GRAPH`] as a schedule's night, which fails for three items and continues through a leader kill.
+fn fix_three_items_of_a_night(count: usize) {
+    let shared = Scratch::new();
+    let cluster = with_store(&shared, "", "allow_shell = true").start();
+    let apply = |script| {
+        let graph = std::fs::read_to_string(write_graph(&cluster, "", script)).expect("it was written");
+        let graph = graph.replace("id: g\n", "").replace("count: 1", &format!("count: {count}")).replace('\n', "\n  ");
+        let file = cluster.scratch().write("s.yaml", &format!("id: s\ncron: 0 0 29 2 *\ngraph:{graph}"));
+        let _ = cluster.antfarm(&["schedule", "apply", utf8(&file)]).exits(0);
+    };
+    apply(BUGGY);
+    let (day, id) = ("2024-02-29", "s-20240229T000000Z");
+    let _ = cluster.antfarm(&["schedule", "backfill", "s", "--from", day, "--to", day]).exits(0);
+    wait_until("the night to start", GRAPH_TIMEOUT, || cluster.graph(id));
+    let failed = run(&cluster, &["graph", "wait", id]).exits(1);
+    let printed = failed.stdout + &failed.stderr;
+    let (_, hint) = printed.split_once("antfarm schedule apply FILE; antfarm ").expect(&printed);
+    let hint: Vec<&str> = hint.lines().next().unwrap_or_default().split(' ').collect();
+
+    apply("cp raw score\n");
+    let _ = run(&cluster, &hint).exits(0);
+    restart_leader(&cluster);
+    let _ = run(&cluster, &["graph", "wait", id]).exits(0);
+    assert_eq!(steps(&cluster), json!({"bill": 1, "list": 1, "fetch": count, "score": count + 3, "sum": 1}));
+}
+
+#[test]
+fn the_hint_after_a_failed_night_runs_only_the_failed_items_and_the_last_step() {
+    fix_three_items_of_a_night(8);
+}
+
+#[test]
+#[ignore = "long: runs 2,000 programs"]
+fn long_check_after_a_fix_only_three_of_a_nights_1000_items_and_the_last_step_run() {
+    fix_three_items_of_a_night(1_000);
+}
+
+#[test]
+fn the_file_of_another_graph_cannot_remove_nodes() {
+    let cluster = Cluster::spec().foragers(1).start();
+    cluster.submit(&json!({"id": "g-2", "nodes": {"a": {"tool": "noop"}}}));
+    let retry = |id: &str, nodes: &str| {
+        let _ = cluster.antfarm(&["graph", "wait", "g-2"]).exits(0);
+        let file = cluster.scratch().write("new.yaml", &format!("{{id: {id}, nodes: {{{nodes}}}}}"));
+        cluster.antfarm(&["graph", "retry", "g-2", "--with", utf8(&file)])
+    };
+    let refused = retry("other", "b: {tool: noop}").exits(4).stderr;
+    assert!(refused.contains("has the id other, not g-2, and it would remove: a;"), "{refused}");
+    let _ = retry("other", "a: {tool: noop}, b: {tool: noop}").exits(0);
+    let _ = retry("g", "b: {tool: noop}").exits(0);
+}
+
 #[test]
 fn a_failed_step_is_finished_by_hand_and_the_graph_continues() {
     let cluster = Cluster::spec().foragers(1).forager_settings("allow_shell = true").start();

@@ -22,6 +22,9 @@ pub struct RunOptions {
     /// Lets changed work run under earlier answers, and allows removing approvals.
     #[cfg_attr(test, param(required = false))]
     pub bypass_approvals: bool,
+    /// Lists every entry in the plan, and not only the first 1,000 of each list.
+    #[cfg_attr(test, param(required = false))]
+    pub whole_plan: bool,
     /// Who makes the revision, at most 1,024 bytes; by default the token's name.
     pub by: Option<String>,
 }
@@ -34,8 +37,11 @@ pub struct RunOptions {
 pub struct RerunRequest {
     /// The start of the range: a date or a time, in the schedule's time zone unless it has an offset.
     pub from: String,
-    /// The end of the range; a date includes its whole day. Except for a dry run, the range must have one run.
+    /// The end of the range; a date includes its whole day. Unless `list_only` is set, the range must have one run.
     pub to: String,
+    /// Lists the runs in the range, and neither plans nor changes anything.
+    #[serde(default)]
+    pub list_only: bool,
     /// Allows starting from nothing if the run has been archived or removed.
     #[serde(default)]
     pub repeat_all: bool,

@@ -65,6 +65,9 @@ pub struct Graph {
     /// The digest of the bundle with the graph's `files`; omitted if it has none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub bundle: Option<String>,
+    /// For one of a schedule's latest 50 runs that has finished, how to name it in a rerun. Only a single graph has it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub schedule: Option<ScheduledAs>,
     /// Whether the graph was read from the archive, where it cannot change and has no files; omitted if false.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub archived: bool,
@@ -94,6 +97,17 @@ impl Graph {
     pub fn on_deadline(&self) -> OnDeadline {
         OnDeadline::from_name(&self.on_deadline)
     }
+}
+
+/// The run of a schedule that a graph is.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[non_exhaustive]
+pub struct ScheduledAs {
+    /// The schedule's id.
+    pub id: String,
+    /// The time whose dates the run has.
+    pub time: String,
 }
 
 /// The instances of a graph in whose results a secret was replaced by `***`.

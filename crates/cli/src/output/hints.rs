@@ -1,6 +1,6 @@
 //! Suggests the next commands for a graph, depending on its state.
 
-use antfarm_client::views::{Graph, Trouble};
+use antfarm_client::views::{Graph, ScheduledAs, Trouble};
 
 use crate::table;
 
@@ -15,6 +15,12 @@ pub(crate) fn of(reference: &str, graph: &Graph) -> String {
     }
     let Graph { id, nodes, flow, .. } = graph;
     let mut hints = Vec::new();
+    let after_fix = match &graph.schedule {
+        Some(ScheduledAs { id, time, .. }) => {
+            format!("antfarm schedule apply FILE; antfarm schedule rerun {id} --at {time}")
+        }
+        None => format!("antfarm graph retry {id} --with FILE"),
+    };
     let first = |state: &str| graph.troubles.iter().find(|trouble| trouble.state == state);
     if let Some(trouble) = first("needs_decision") {
         hints.push(format!("decide:       antfarm node explain {}", path(id, &trouble.id)));
@@ -27,15 +33,11 @@ pub(crate) fn of(reference: &str, graph: &Graph) -> String {
     match graph.state.as_str() {
         "succeeded" => hints.push(format!("its results:  antfarm graph results {id}")),
         "failed" if let Some(node) = flow.out_of_memory.first() => {
-            hints.push(format!(
-                "fix it:       raise resources.memory of {node}, then: antfarm graph retry {id} --with FILE"
-            ));
+            hints.push(format!("fix it:       raise resources.memory of {node}, then: {after_fix}"));
         }
         "failed" | "expired" | "cancelled" if graph.finished_at.is_some() => {
             hints.push(format!("retry it:     antfarm graph retry {id}"));
-            hints.extend(
-                (graph.state != "cancelled").then(|| format!("after a fix:  antfarm graph retry {id} --with FILE")),
-            );
+            hints.extend((graph.state != "cancelled").then(|| format!("after a fix:  {after_fix}")));
         }
         "paused" => hints.push(format!("resume it:    antfarm graph resume {id}")),
         "running" if nodes.ready > 0 => {

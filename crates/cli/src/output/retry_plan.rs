@@ -12,18 +12,18 @@ const MAX_NAMED: usize = 10;
 const MAX_SHOWN_STEPS: usize = 20;
 
 /// The whole plan, for a dry run.
-pub(crate) fn in_full(plan: &RetryPlan) -> String {
+pub(crate) fn in_full(plan: &RetryPlan, from: &str) -> String {
     let needs =
         [line("needs --repeat-irrevocable", &plan.irrevocable), line("needs --bypass-approvals", &plan.approvals)];
-    steps(&plan.steps, plan.more_steps) + &notes(plan) + &table::lines(needs.into_iter().flatten())
+    steps(&plan.steps, plan.more_steps) + &notes(plan, from) + &table::lines(needs.into_iter().flatten())
 }
 
 /// The steps that run, and what the user should know about the rest.
-pub(crate) fn in_short(plan: &RetryPlan) -> String {
+pub(crate) fn in_short(plan: &RetryPlan, from: &str) -> String {
     let runs: Vec<RetryStep> = plan.steps.iter().filter(|step| step.action == "run").cloned().collect();
     let (shown, rest) = runs.split_at(runs.len().min(MAX_SHOWN_STEPS));
     let table = if shown.is_empty() { String::new() } else { steps(shown, rest.len() as u64) };
-    table + &notes(plan)
+    table + &notes(plan, from)
 }
 
 /// How many instances run, and how many are kept.
@@ -63,21 +63,22 @@ fn why(step: &RetryStep) -> String {
     format!("{text} ({}{more})", step.examples.join(", "))
 }
 
-/// What the user should know about the nodes that do not run.
-pub(crate) fn notes(plan: &RetryPlan) -> String {
+/// What the user should know about the nodes that do not run. `from` is the command's option that reruns a node.
+pub(crate) fn notes(plan: &RetryPlan, from: &str) -> String {
     let older = plan.steps.iter().filter(|step| step.reason.as_deref() == Some("older_code"));
     let older: Vec<String> = older.map(|step| step.node.clone()).collect();
     let advice = |line: Option<String>, advice| line.map(|line| format!("{line}; {advice}"));
     let lines = [
         line("removed", &plan.removed),
         line("changed files", &plan.changed_files),
-        advice(line("kept from older code", &older), "--from NODE runs one again"),
-        advice(line("a clean-up has run after", &plan.cleaned_up), "if it undid one of them, add --from NODE"),
+        advice(line("kept from older code", &older), format!("{from} NODE runs one again")),
+        advice(line("a clean-up has run after", &plan.cleaned_up), format!("if it undid one of them, add {from} NODE")),
     ];
     table::lines(lines.into_iter().flatten())
 }
 
-fn line(title: &str, names: &[String]) -> Option<String> {
+/// The first few names after a title; `None` if there are no names.
+pub(crate) fn line(title: &str, names: &[String]) -> Option<String> {
     let (named, rest) = names.split_at(names.len().min(MAX_NAMED));
     let more = if rest.is_empty() { String::new() } else { format!(" and {} more", rest.len()) };
     (!named.is_empty()).then(|| format!("{title}: {}{more}", named.join(", ")))

@@ -16,7 +16,6 @@ use crate::archive::searched;
 use crate::bundles::naming;
 use crate::client::{Client, paged};
 use crate::error::ClientError;
-use crate::store::or_unknown_route;
 use crate::transport::Ask;
 
 /// The response to a graph submission.
@@ -79,7 +78,7 @@ impl Client {
     /// short or empty before the list ends.
     #[deprecated(since = "0.3.0", note = "use `list_archived_graphs`")]
     pub async fn archived_graphs(&self, page: &Page, search: Option<&str>) -> Result<GraphPage, ClientError> {
-        self.read(searched(Operation::ListArchivedGraphs, page, search)).await.map_err(or_unknown_route)
+        self.read(searched(Operation::ListArchivedGraphs, page, search)).await.map_err(ClientError::or_unknown_route)
     }
 
     /// Returns the current state of a graph.

@@ -11,7 +11,6 @@ use super::convert;
 use crate::address::path;
 use crate::client::{Client, paged};
 use crate::error::ClientError;
-use crate::schedules::or_unknown_route;
 use crate::transport::Ask;
 
 impl Client {
@@ -42,14 +41,14 @@ impl Client {
     /// Lists schedules by id. The state filter is `active` or `paused`.
     #[deprecated(since = "0.3.0", note = "use `list_schedules`")]
     pub async fn schedules(&self, page: &Page) -> Result<SchedulePage, ClientError> {
-        self.read(paged(page, Operation::ListSchedules.path())).await.map_err(or_unknown_route)
+        self.read(paged(page, Operation::ListSchedules.path())).await.map_err(ClientError::or_unknown_route)
     }
 
     /// Returns a schedule with its graph and recent runs. [`schedule_report`](Self::schedule_report) also returns the
     /// runs that block the next one.
     #[deprecated(since = "0.3.0", note = "use `show_schedule`")]
     pub async fn schedule(&self, id: &str) -> Result<ScheduleDetails, ClientError> {
-        self.read(path(Operation::ShowSchedule, &[id])).await.map_err(or_unknown_route)
+        self.read(path(Operation::ShowSchedule, &[id])).await.map_err(ClientError::or_unknown_route)
     }
 
     /// Returns a schedule with its graph, its recent runs and the runs that block the next one.
@@ -62,7 +61,8 @@ impl Client {
             blocked_by: Vec<BlockerView>,
             bundle: Option<String>,
         }
-        let answer = self.ask(&Ask::read(path(Operation::ShowSchedule, &[id]))).await.map_err(or_unknown_route)?;
+        let answer =
+            self.ask(&Ask::read(path(Operation::ShowSchedule, &[id]))).await.map_err(ClientError::or_unknown_route)?;
         let Rest { blocked_by, bundle } = answer.json()?;
         Ok(ScheduleReport { details: answer.json()?, blocked_by, bundle })
     }
@@ -70,12 +70,12 @@ impl Client {
     /// Stops scheduled runs and drops queued ones. Graphs that have started continue.
     #[deprecated(since = "0.3.0", note = "use `set_schedule_paused`")]
     pub async fn pause_schedule(&self, id: &str) -> Result<ScheduleView, ClientError> {
-        self.post(path(Operation::PauseSchedule, &[id]), &json!({})).await.map_err(or_unknown_route)
+        self.post(path(Operation::PauseSchedule, &[id]), &json!({})).await.map_err(ClientError::or_unknown_route)
     }
 
     /// Resumes a paused schedule. Runs that were due during the pause do not start.
     #[deprecated(since = "0.3.0", note = "use `set_schedule_paused`")]
     pub async fn resume_schedule(&self, id: &str) -> Result<ScheduleView, ClientError> {
-        self.post(path(Operation::ResumeSchedule, &[id]), &json!({})).await.map_err(or_unknown_route)
+        self.post(path(Operation::ResumeSchedule, &[id]), &json!({})).await.map_err(ClientError::or_unknown_route)
     }
 }

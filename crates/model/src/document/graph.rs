@@ -59,7 +59,7 @@ pub fn read_graph(bytes: &[u8], limits: &Limits, options: &ReadOptions) -> Resul
 }
 
 /// Like [`read_graph`], but also returns warnings about text that is valid but probably not meant. They are in addition
-/// to [`GraphDefinition::warnings`]. Only this function sets [`GraphDefinition::params`].
+/// to [`GraphDefinition::warnings`]. Unlike the other readers, it sets [`GraphDefinition::params`].
 #[doc(hidden)]
 pub fn read_graph_with_warnings(
     bytes: &[u8],

@@ -57,13 +57,7 @@ fn read_submission(is_ndjson: bool) -> impl Fn(&[u8]) -> Option<()> + Sync {
     let options =
         document::ReadOptions::new(if is_ndjson { document::Format::Ndjson } else { document::Format::Detect });
     move |bytes| {
-        let reader = submit::Reader {
-            limits: Limits::default(),
-            known: &known,
-            now: WallTime(0),
-            records_params: true,
-            was_removed: &|_| false,
-        };
+        let reader = submit::Reader::knowing(&known);
         let read = reader.read(bytes, &options);
         read.map(drop).inspect_err(|errors| errors.iter().for_each(|error| drop(error.to_string()))).ok()
     }
@@ -86,13 +80,7 @@ fn arbitrary_graph_bodies_decode_without_panic_in_bounded_memory() {
 fn arbitrary_batches_decode_without_panic_in_bounded_memory() {
     let (known, options) = (["echo".to_owned()], document::ReadOptions::new(document::Format::Json));
     let read = |bytes: &[u8]| {
-        let reader = submit::Reader {
-            limits: Limits::default(),
-            known: &known,
-            now: WallTime(0),
-            records_params: true,
-            was_removed: &|_| false,
-        };
+        let reader = submit::Reader::knowing(&known);
         batch::read(bytes, &reader, &options).map(drop).ok()
     };
     Target::new(FOLDER, "arbitrary_batches_decode_without_panic_in_bounded_memory")

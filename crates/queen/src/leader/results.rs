@@ -88,6 +88,7 @@ impl ResultTracker {
         if !self.uncommitted.contains_key(&(forager, id))
             && let Some(observed) = context.read(observed)
         {
+            context.shared.metrics.files_kept(details.kept_files.as_ref().map_or(0, |kept| kept.bytes));
             self.usages.entry(forager).or_default().push((id, observed));
         }
     }

@@ -9,10 +9,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use antfarm_calendar::Calendar;
-use antfarm_model::{ContentDigest, Fault, GivenParams, Limits, Name, Schedule, ScheduledTime, WallTime};
-use antfarm_scheduler::{
-    Command, Event, GraphSource, PendingSchedule, Run, RunKind, ScheduleCommand, ScheduleRecord, State,
-};
+use antfarm_model::{ContentDigest, Fault, GraphDefinition, Limits, Schedule, ScheduledTime, WallTime};
+use antfarm_scheduler::{Command, Event, GraphSource, PendingSchedule, Run, ScheduleCommand, ScheduleRecord, State};
 use tokio::sync::Notify;
 use tokio::time::sleep;
 
@@ -54,31 +52,24 @@ impl Schedules {
     }
 }
 
-/// Encodes the graph of one run. Fails if the graph does not fit in half a log entry.
+/// Builds and encodes the graph of a scheduled run.
 pub(crate) fn build_graph(
     schedule: &Schedule,
     bundle: Option<ContentDigest>,
-    kind: RunKind,
     time: ScheduledTime,
     limits: &Limits,
 ) -> Result<(Vec<u8>, Demand), String> {
-    let id = match kind {
-        RunKind::Scheduled | RunKind::Backfill => schedule.run_id(time.at),
-        RunKind::Manual => schedule.manual_run_id(time.at),
-    };
-    encode_run(schedule, (bundle, GivenParams::new()), id, time, limits)
+    let graph = schedule.run_graph(schedule.run_id(time.at), time, limits).map_err(|errors| describe(&errors))?;
+    encode_run(graph, bundle, limits)
 }
 
-fn encode_run(
-    schedule: &Schedule,
-    (bundle, params): (Option<ContentDigest>, GivenParams),
-    id: Name,
-    time: ScheduledTime,
+/// Encodes the graph of one run. Fails if the graph does not fit in half a log entry.
+pub(crate) fn encode_run(
+    mut graph: GraphDefinition,
+    bundle: Option<ContentDigest>,
     limits: &Limits,
 ) -> Result<(Vec<u8>, Demand), String> {
-    let graph = schedule.run_graph(id, time, limits);
-    let mut graph = graph.map_err(|errors| describe(&errors))?;
-    (graph.bundle, graph.params) = (bundle, params);
+    graph.bundle = bundle;
     let (bytes, limit) = (GraphSource::encode_graph(&graph), limits.entry_bytes as usize / 2);
     if bytes.len() > limit {
         let (size, limit) = (format_size(bytes.len() as u64), format_size(limit as u64));
@@ -98,16 +89,16 @@ fn build_queued(
     time: ScheduledTime,
     limits: &Limits,
 ) -> Result<(Vec<u8>, Demand), String> {
-    let (mut params, id) = (record.params_of(run).cloned().unwrap_or_default(), run.graph_id(record.definition()));
-    // A rerun needs them after the queue has forgotten them. Like them, the record exists only from feature level 4.
-    let given = params.iter().map(|(name, value)| (name.clone(), Some(value.clone()))).collect();
-    // Only a rerun sets a time, which stands for all three of the time's parameters.
-    let repeated = params.remove(Schedule::TIME_PARAMS[0]).and_then(|time| time.parse().ok());
-    let localize = |at| Calendar::of(record.definition()).map(|it| it.localize(at)).map_err(|why| why.to_string());
-    let time = repeated.map(localize).transpose()?.unwrap_or(time);
-    let changed = (!params.is_empty()).then(|| record.definition().with_params(&params, limits));
-    let changed = changed.transpose().map_err(|errors| describe(&errors))?;
-    encode_run(changed.as_ref().unwrap_or(record.definition()), (record.bundle(), given), id, time, limits)
+    let (definition, params) = (record.definition(), record.params_of(run));
+    let localize = |at| Calendar::of(definition).map(|it| it.localize(at)).map_err(|why| why.to_string());
+    let time = record.time_repeated_by(run).map(localize).transpose()?.unwrap_or(time);
+    let changed = params.map(|params| definition.with_params(params, limits)).transpose();
+    let graph =
+        changed.and_then(|it| it.as_ref().unwrap_or(definition).run_graph(run.graph_id(definition), time, limits));
+    let mut graph = graph.map_err(|errors| describe(&errors))?;
+    // A rerun needs the values after the queue has forgotten them. Like them, the record exists only from feature level 4.
+    graph.params = params.into_iter().flatten().map(|(name, value)| (name.clone(), Some(value.clone()))).collect();
+    encode_run(graph, record.bundle(), limits)
 }
 
 fn describe(errors: &[Fault]) -> String {

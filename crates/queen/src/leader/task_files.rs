@@ -10,7 +10,7 @@ use super::convert;
 pub(super) fn of_node(state: &State, shape: &Shape, node: NodeNo) -> Option<Files> {
     let (bundle, files) = (shape.bundle(), shape.files(node));
     let outputs = files.map(|files| files.outputs.clone()).unwrap_or_default();
-    let keeps_files = !shape.options(node).launch.keep_on_failure.is_empty();
+    let keeps_files = shape.options(node).launch.keeps_files();
     (bundle.is_some() || files.is_some() || keeps_files).then(|| Files {
         bundle,
         has_inputs: files.is_some_and(|files| !files.inputs.is_empty()),

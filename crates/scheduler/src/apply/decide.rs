@@ -56,7 +56,7 @@ impl Step<'_> {
             instance.state = state;
         }
         record.counts.shift(from, state, 1);
-        record.restored_mut().withhold(node, [index]);
+        record.continuation_mut().withhold(node, [index]);
         record.results = ResultIndex::of(record);
         let (run, may_continue) = (record.run, record.state() == GraphState::Failed && !has_failures(record));
         self.emit(Event::Instances { instances: Instances::one(id), from, state, attempt: None });

@@ -103,7 +103,7 @@ impl Step<'_> {
     fn take_undecided(&mut self, id: InstanceId) -> Option<Instance> {
         let (is_restored, fence) = (self.is_restored(id.graph), self.fence());
         let record = self.graph_mut(id.graph).filter(|record| is_restored && record.shape.is_irrevocable(id.node))?;
-        record.restored_mut().listed_at.insert(id.node, fence);
+        record.continuation_mut().listed_at.insert(id.node, fence);
         let mut only = std::mem::take(record.instance_mut(id).filter(|it| it.state == InstanceState::NeedsDecision)?);
         only.history_mut().text = Some(Failure::Restored.text());
         self.state.index.waits.take(Wait::Decision, &Instances::one(id));

@@ -14,7 +14,7 @@ impl Step<'_> {
                 if self.graph(graph)?.restore_pause().is_some()
                     && let Some(record) = self.graph_mut(graph)
                 {
-                    record.restored_mut().pause = Some(RestorePause::ByOperator);
+                    record.continuation_mut().pause = Some(RestorePause::ByOperator);
                 }
                 Ok(Reply::Done)
             }

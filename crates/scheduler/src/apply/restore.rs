@@ -62,7 +62,7 @@ impl State {
             let graph = Arc::make_mut(graph);
             let was_running = graph.phase == GraphPhase::Running;
             let pause = if was_running { None } else { graph.restore_pause().or(Some(RestorePause::ByOperator)) };
-            graph.restored_mut().pause = pause.or(Some(RestorePause::ByRestore));
+            graph.continuation_mut().pause = pause.or(Some(RestorePause::ByRestore));
             graph.phase = GraphPhase::Paused;
             require_decisions(graph, (0..).map(NodeNo).take(graph.shape.node_count()), &unknown);
         }
@@ -165,7 +165,7 @@ impl Step<'_> {
         for node in child.nodes().filter(|node| shape.is_irrevocable(*node)) {
             let Some(record) = self.graph_mut(graph) else { return };
             require_decisions(record, std::iter::once(node), &unknown);
-            record.restored_mut().listed_at.insert(node, fence);
+            record.continuation_mut().listed_at.insert(node, fence);
             let all = record.all_of(node);
             self.state.index.waits.add(Wait::Decision, &all);
             self.recount_unproven(&all);

@@ -16,7 +16,7 @@ impl Step<'_> {
     /// Whether the graph was submitted before the latest restore. Always `false` at feature level 2, whose logs must
     /// replay without this module's rules.
     pub(super) fn is_restored(&self, graph: GraphNo) -> bool {
-        self.state.restore_base().is_some_and(|base| graph.0 < base) && self.state.follows(Rule::RestoredGraphs)
+        self.state.is_from_backup(graph) && self.state.follows(Rule::RestoredGraphs)
     }
 
     /// Whether a node waits for no dependency, verdict or `not_before`.
@@ -35,7 +35,7 @@ impl Step<'_> {
             return false;
         }
         let Some(record) = self.graph_mut(graph) else { return false };
-        record.restored_mut().withhold(node, instances.range());
+        record.continuation_mut().withhold(node, instances.range());
         // A failed evaluation leaves no verdict, so only another evaluation can release these instances.
         if record.condition(node) == ConditionState::Unknown && !record.is_reached(node) {
             let shape = Arc::clone(&record.shape);
@@ -46,10 +46,10 @@ impl Step<'_> {
 
     /// Releases the successors that [`Step::withhold`] deferred, now that the node may start or its `if` has failed.
     pub(super) fn release_withheld(&mut self, graph: GraphNo, node: NodeNo) {
-        let restored = self.state.graph(graph).and_then(|record| record.restored.as_ref());
+        let restored = self.state.graph(graph).and_then(|record| record.continuation.as_ref());
         let Some(indexes) = restored.and_then(|restored| restored.unreleased.get(&node)).cloned() else { return };
         if let Some(record) = self.graph_mut(graph) {
-            record.restored_mut().unreleased.remove(&node);
+            record.continuation_mut().unreleased.remove(&node);
         }
         self.charge(cost::STEP + indexes.len() / cost::BULK);
         let settle =
@@ -112,7 +112,7 @@ impl Step<'_> {
             (Some(_), Some(PassedDeadlines::Expire)) | (None, _) => {}
         }
         if let Some(record) = self.graph_mut(graph) {
-            record.restored_mut().pause = None;
+            record.continuation_mut().pause = None;
         }
         Ok(())
     }

@@ -39,7 +39,7 @@ impl Step<'_> {
             return Err(Refusal::AnswerPrecedesCode(node.name()));
         }
         if !retry.repeat_irrevocable {
-            let precedes_restore = self.state.restore_base().is_some_and(|base| record.no.0 < base);
+            let precedes_restore = self.state.is_from_backup(record.no);
             let (first, count) = named(&record.shape, &record.repeated_irrevocable(&plan, precedes_restore));
             if count > 0 {
                 return Err(Refusal::RepeatsIrrevocable { first, count });
@@ -66,7 +66,7 @@ impl Step<'_> {
             retried_at: Some(core.wall),
             ..Anchor::default()
         });
-        if let Some(restored) = &mut record.restored {
+        if let Some(restored) = &mut record.continuation {
             restored.pause = None;
         }
         record.checkpoint = Checkpoint::default();
@@ -121,7 +121,7 @@ pub(super) fn reset(record: &mut GraphRecord, plan: &RetryPlan, obeys_guards: bo
     for planned @ &PlannedNode { node, ref scope, is_held, .. } in &plan.nodes {
         // Each retry decides anew what is held, except for successes that were taken over after a restore.
         let ends_hold = *scope == Scope::All || (obeys_guards && !(is_restored && record.shape.is_irrevocable(node)));
-        if let Some(restored) = record.restored.as_mut().filter(|_| ends_hold) {
+        if let Some(restored) = record.continuation.as_mut().filter(|_| ends_hold) {
             restored.unreleased.remove(&node);
         }
         let unsettled = reset_instances(record, planned);
@@ -185,7 +185,7 @@ fn hold(record: &mut GraphRecord, node: NodeNo) {
     let awaited = record.shape.successors(node).iter().filter_map(Successor::awaited_index).chain([0]);
     let kept: Vec<u32> = awaited.filter(|index| record.instance(node, *index).is_some_and(Instance::is_done)).collect();
     if !kept.is_empty() {
-        record.restored_mut().withhold(node, kept);
+        record.continuation_mut().withhold(node, kept);
     }
 }
 

@@ -56,7 +56,7 @@ impl State {
         Some(RetryBasis {
             graph: Arc::clone(self.core.graphs.get(&graph)?),
             level: self.feature_level(),
-            is_restored: self.restore_base().is_some_and(|base| graph.0 < base),
+            is_restored: self.is_from_backup(graph),
             tools: names.filter_map(|name| self.new_tool_use(name.as_str()).map(|used| (name, used))).collect(),
         })
     }

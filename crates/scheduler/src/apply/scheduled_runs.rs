@@ -10,6 +10,7 @@ use crate::command::{Event, GraphSource, Refusal, ScheduleCommand};
 use crate::machine::State;
 use crate::state::{
     Advance, Pause, Queued, Reply, Run, RunKind, RunOutcome, RunRecord, ScheduleEvent, ScheduleRecord, SkipReason,
+    Trigger,
 };
 
 /// Maximum length of a failed run's cause in the history, in bytes.
@@ -24,7 +25,9 @@ impl Step<'_> {
             ScheduleCommand::Delete(id) => self.delete_schedule(id),
             ScheduleCommand::Pause(id) => self.pause_schedule(id),
             ScheduleCommand::Resume(id) => self.resume_schedule(id),
-            ScheduleCommand::TriggerRun { id, request, params } => self.trigger(id, *request, params),
+            ScheduleCommand::TriggerRun { id, request, params, repeats } => {
+                self.trigger(id, *request, params, *repeats)
+            }
             ScheduleCommand::Backfill { id, version, times } => self.backfill(id, *version, times),
             ScheduleCommand::Advance(advance) => self.advance_schedule(advance),
             ScheduleCommand::Start { id, version, run, graph } => self.start_run(id, *version, *run, graph.as_ref()),
@@ -95,9 +98,20 @@ impl Step<'_> {
         Ok(Reply::Done)
     }
 
-    fn trigger(&mut self, id: &Name, request: u64, params: &BTreeMap<String, String>) -> Answer {
+    fn trigger(
+        &mut self,
+        id: &Name,
+        request: u64,
+        params: &BTreeMap<String, String>,
+        repeats: Option<WallTime>,
+    ) -> Answer {
         let record = self.known_schedule(id)?;
-        if let Some(run) = record.triggered_by(request) {
+        // Two people may confirm the same repeat at once.
+        let repeat = repeats.and_then(|time| record.repeat_of(time)).filter(|run| {
+            record.queue().any(|queued| queued == *run)
+                || self.state.graph_named(run.graph_id(&record.definition).as_str()).is_some()
+        });
+        if let Some(run) = record.triggered_by(request).or(repeat) {
             return Ok(Reply::Triggered { run, new: false });
         }
         ScheduleCommand::check_params(params)?;
@@ -106,13 +120,13 @@ impl Step<'_> {
             return Err(Refusal::ScheduleQueueFull { kind: RunKind::Manual, limit: ScheduleRecord::MAX_TRIGGERS });
         }
         // Two triggers in one millisecond need different graph ids.
-        let time = record.triggers.back().map_or(0, |(_, last)| last.0.saturating_add(1)).max(self.wall().0);
+        let time = record.triggers.back().map_or(0, |last| last.time.0.saturating_add(1)).max(self.wall().0);
         let run = Run { time: WallTime(time), kind: RunKind::Manual };
         self.change_schedule(id, |record| {
             if record.triggers.len() == ScheduleRecord::MAX_TRIGGERS {
                 record.triggers.pop_front();
             }
-            record.triggers.push_back((request, run.time));
+            record.triggers.push_back(Trigger { request, time: run.time, repeats });
             record.queue.insert(ahead, Queued { params: params.clone(), ..Queued::alone(run) });
         });
         Ok(Reply::Triggered { run, new: true })

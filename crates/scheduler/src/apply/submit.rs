@@ -132,7 +132,7 @@ impl Step<'_> {
             run: 1,
             revisions: Vec::new(),
             item_keys: state.gives_item_keys(&shape),
-            restored: None,
+            continuation: None,
             large_arguments: SharedMap::default(),
             submitter: self.author.clone(),
             schedule: None,

@@ -68,6 +68,9 @@ pub enum ScheduleCommand {
         request: u64,
         /// Values that replace the schedule's own for this run. Any need feature level 4.
         params: BTreeMap<String, String>,
+        /// The past time whose dates the run gets in place of its own, which needs feature level 4. Nothing is queued
+        /// while an earlier repeat of that time is queued or has its graph.
+        repeats: Option<WallTime>,
     },
 }
 

@@ -65,7 +65,7 @@ impl State {
         self.index.finished.failed.len()
     }
 
-    fn is_idle(&self, graph: GraphNo) -> bool {
+    pub(crate) fn is_idle(&self, graph: GraphNo) -> bool {
         self.open_attempts(graph).next().is_none()
     }
 }

@@ -28,6 +28,6 @@ impl State {
     #[doc(hidden)]
     pub fn removable_graphs(&self) -> impl Iterator<Item = (Elapsed, GraphNo)> {
         let all = self.index.finished.by_due_time(Span(0), Span(0));
-        all.filter(|(_, graph)| self.open_attempts(*graph).next().is_none())
+        all.filter(|(_, graph)| self.is_idle(*graph))
     }
 }

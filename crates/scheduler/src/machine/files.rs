@@ -15,7 +15,7 @@ impl GraphRecord {
     pub fn keeps_files_of(&self, AttemptId { instance: id, fence }: AttemptId) -> bool {
         let closed = self.instance(id.node, id.index).and_then(|it| it.closed.iter().find(|it| it.fence == fence));
         closed.is_some_and(|attempt| matches!(attempt.ending, Ending::Failed(_)))
-            && !self.shape().options(id.node).launch.keep_on_failure.is_empty()
+            && self.shape().options(id.node).launch.keeps_files()
     }
 }
 

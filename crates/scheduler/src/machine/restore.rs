@@ -1,6 +1,6 @@
 //! Queries about the latest restore and the cluster that it replaced.
 
-use antfarm_model::{Elapsed, Fence, Span, WallTime};
+use antfarm_model::{Elapsed, Fence, GraphNo, Span, WallTime};
 use antfarm_planted::{Bug, planted};
 
 use super::State;
@@ -28,6 +28,11 @@ impl State {
     #[doc(hidden)]
     pub fn restored_at(&self) -> Option<WallTime> {
         self.restore_base().map(|base| WallTime(base / 1_000))
+    }
+
+    /// Whether a graph was submitted before the latest restore.
+    pub(crate) fn is_from_backup(&self, graph: GraphNo) -> bool {
+        self.restore_base().is_some_and(|base| graph.0 < base)
     }
 
     /// Whether a fence was issued before the latest restore.

@@ -13,7 +13,7 @@ use super::flow::{ApprovalAnswer, ChildProgress};
 use super::gate::Gate;
 use super::ids::{InstanceId, Instances};
 use super::instance::{Instance, InstanceState};
-use super::restore::RestoredGraph;
+use super::restore::Continuation;
 use super::result_index::ResultIndex;
 use super::shape::Shape;
 use crate::collections::{Chunked, SharedMap};
@@ -144,7 +144,7 @@ pub struct GraphRecord {
     pub(crate) revisions: Vec<Arc<super::Revision>>,
     /// Whether idempotency keys derive from `for_each` items, as decided at submission: see [`Self::has_item_keys`].
     pub(crate) item_keys: bool,
-    pub(crate) restored: Option<Box<RestoredGraph>>,
+    pub(crate) continuation: Option<Box<Continuation>>,
     /// The nodes whose arguments exceeded [`Self::MAX_ARGS_BYTES`] when they became ready.
     pub(crate) large_arguments: SharedMap<NodeNo, ()>,
     /// The name of the token that submitted the graph.

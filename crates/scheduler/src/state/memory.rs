@@ -112,7 +112,7 @@ impl GraphRecord {
             + self.answers.bytes()
             + self.answers.iter().map(|(_, answer)| of_answer(answer)).sum::<usize>()
             + self.gates.bytes(Gate::heap_bytes)
-            + self.restored.as_ref().map_or(0, |restored| restored.bytes())
+            + self.continuation.as_ref().map_or(0, |restored| restored.bytes())
             + self.revisions.iter().map(|revision| revision.bytes()).sum::<usize>()
             + self.results.bytes();
         of_shared::<Self>() + of_shared::<Shape>() + self.shape.bytes() + self.progress.bytes(|_| 0) + instances

@@ -8,7 +8,7 @@ mod graph;
 
 use antfarm_model::{Elapsed, Fence, ForagerNo, LogIndex, Span, WallTime};
 pub use graph::RestorePause;
-pub(crate) use graph::{RestoredGraph, RestoredRecord};
+pub(crate) use graph::{Continuation, RestoredRecord};
 
 /// The latest restore of a cluster.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

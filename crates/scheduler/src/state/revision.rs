@@ -85,7 +85,7 @@ impl GraphRecord {
     /// The number of the revision that an attempt with this fence belongs to.
     #[doc(hidden)]
     pub fn revision_at(&self, fence: Fence) -> u32 {
-        (1..).take(self.revisions.len() - self.revisions_after(fence).len() + 1).last().unwrap_or(1)
+        u32::try_from(1 + self.revisions.len() - self.revisions_after(fence).len()).unwrap_or(u32::MAX)
     }
 
     /// Whether the submitted document or a later one has this digest.

@@ -20,7 +20,7 @@ use antfarm_model::{Name, Schedule, Timing, WallTime};
 use crate::collections::{COUNTERS, SharedMap, allocated, of_map, of_text};
 pub use history::{Advance, Run, RunKind, RunOutcome, RunRecord, RunTotals, ScheduleEvent, SkipReason, Times};
 pub use record::ScheduleRecord;
-pub(crate) use record::{Next, Pause, Queued};
+pub(crate) use record::{Next, Pause, Queued, Trigger};
 
 #[derive(Debug, Clone, PartialEq, Default)]
 pub(crate) struct Schedules {
@@ -66,7 +66,8 @@ impl ScheduleRecord {
             + texts.sum::<usize>()
             + allocated(self.history.capacity() * size_of::<RunRecord>())
             + allocated(self.queue.capacity() * size_of::<Queued>())
-            + allocated((self.triggers.capacity() + self.covered.capacity()) * size_of::<(WallTime, WallTime)>())
+            + allocated(self.triggers.capacity() * size_of::<Trigger>())
+            + allocated(self.covered.capacity() * size_of::<(WallTime, WallTime)>())
     }
 
     pub(crate) fn is_sound(&self) -> bool {

@@ -49,7 +49,7 @@ fn a_tool_definition_is_stored_in_the_oldest_format_that_can_express_it() {
 
 #[test]
 fn a_trigger_without_parameters_is_stored_in_its_released_form() {
-    let current = ScheduleCommand::TriggerRun { id: name("s"), request: 7, params: [].into() };
+    let current = ScheduleCommand::TriggerRun { id: name("s"), request: 7, params: [].into(), repeats: None };
     let released = ScheduleCommand::Trigger { id: name("s"), request: 7 };
     assert_stored_alike(&Command::Schedule(released), &Command::Schedule(current));
 }

@@ -327,7 +327,12 @@ fn after_a_restore_graphs_with_max_parallel_or_overlap_limits_wait_for_old_lease
     cluster.forager("p", 4, &["pure"]);
     cluster.apply_one(Command::Resume { graph: FIRST, deadlines: None }).expect("it is paused");
     cluster
-        .apply_one(Command::Schedule(ScheduleCommand::TriggerRun { id: name("s"), request: 1, params: [].into() }))
+        .apply_one(Command::Schedule(ScheduleCommand::TriggerRun {
+            id: name("s"),
+            request: 1,
+            params: [].into(),
+            repeats: None,
+        }))
         .expect("it exists");
     cluster.fire_after(0);
     cluster.submit(&format!("{{id: free, {nodes}}}")).expect("it is valid");

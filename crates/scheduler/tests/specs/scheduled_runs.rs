@@ -14,7 +14,7 @@ fn cluster(overlap: Overlap) -> Cluster {
 
 fn trigger(request: u64, params: &[(&str, &str)]) -> Command {
     let params = params.iter().map(|&(name, value)| (name.to_owned(), value.to_owned())).collect();
-    Command::Schedule(ScheduleCommand::TriggerRun { id: name("s"), request, params })
+    Command::Schedule(ScheduleCommand::TriggerRun { id: name("s"), request, params, repeats: None })
 }
 
 impl Cluster {
@@ -146,6 +146,29 @@ fn a_triggers_parameters_stay_with_its_run_through_restarts_and_a_new_timing() {
     assert_eq!(params(&cluster), "first - -");
     cluster.finish_runs();
     assert_eq!(params(&cluster), "- -");
+}
+
+#[test]
+fn a_past_time_is_repeated_again_only_once_the_earlier_repeat_is_gone() {
+    let (mut cluster, past) = (cluster(Overlap::Queue), WallTime(5_000));
+    let repeat = |cluster: &mut Cluster, request| {
+        let command = ScheduleCommand::TriggerRun { id: name("s"), request, params: [].into(), repeats: Some(past) };
+        cluster.apply_one(Command::Schedule(command))
+    };
+    assert!(matches!(repeat(&mut cluster, 1), Err(Refusal::UpgradeRequired { needed: FeatureLevel::V4, .. })));
+    cluster.apply(vec![Command::RaiseFeatureLevel { level: FeatureLevel::V4 }]);
+    cluster.fire_after(10);
+    let Ok(Reply::Triggered { run, new: true }) = repeat(&mut cluster, 1) else { panic!("the first is queued") };
+    for request in 2..5 {
+        assert_eq!(repeat(&mut cluster, request), Ok(Reply::Triggered { run, new: false }));
+        assert_eq!(cluster.schedule().repeat_of(past), Some(run));
+        cluster.finish_runs();
+    }
+    let id = run.graph_id(cluster.schedule().definition());
+    let graph = cluster.state.graph_named(id.as_str()).expect("it has run").no;
+    cluster.apply_one(Command::RemoveGraph { graph, dedupe_window: Span(0) }).expect("it has finished");
+    assert!(matches!(repeat(&mut cluster, 5), Ok(Reply::Triggered { new: true, .. })));
+    assert_ne!(cluster.schedule().repeat_of(past), Some(run));
 }
 
 #[test]

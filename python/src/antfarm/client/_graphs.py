@@ -93,6 +93,7 @@ class Graphs(Bundles):
         files: Files | None = None,
         from_nodes: Sequence[str] = (),
         dry_run: bool = False,
+        whole_plan: bool = False,
         repeat_irrevocable: bool = False,
         bypass_approvals: bool = False,
         run: int | None = None,
@@ -101,12 +102,14 @@ class Graphs(Bundles):
         """Continues a finished graph with a new document and its `files`, or without one, with its own.
 
         Unchanged nodes keep their results, and parameters that are not given keep their values. The response's `plan`
-        says what runs. With `dry_run`, nothing changes. `run` is the run that a dry run has planned for.
+        says what runs, in at most 1,000 steps unless `whole_plan` is set. With `dry_run`, nothing changes. `run` is
+        the run that a dry run has planned for.
         """
         query = param_query(params) | {
             "run": self.graph(graph).get("run", 1) if run is None else run,
             "from": Repeated([from_nodes] if isinstance(from_nodes, str) else from_nodes),
             "dry_run": dry_run,
+            "whole_plan": whole_plan,
             "repeat_irrevocable": repeat_irrevocable,
             "bypass_approvals": bypass_approvals,
             "by": os.environ.get("USER") if by is None else by,

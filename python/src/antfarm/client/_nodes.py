@@ -64,13 +64,13 @@ class Nodes(Session):
         verdict: views.Verdict,
         *,
         fence: int,
-        result: Any = None,
+        result: Any = ...,
         assume_ended: bool = False,
         by: str | None = None,
         why: str | None = None,
     ) -> views.DecidedNode:
         """Resolves an instance in `needs_decision`, or lets a failed one succeed. `fence` names its last attempt."""
-        body = given({"verdict": verdict, "fence": fence, "result": result, "by": by, "why": why})
-        body["assume_ended"] = assume_ended
+        body = given({"verdict": verdict, "fence": fence, "by": by, "why": why})
+        body |= {"assume_ended": assume_ended} | ({} if result is ... else {"result": result})
         request = route("POST /v1/graphs/{id}/nodes/{node}/decide", graph, node, body=body)
         return self._call(views.DecidedNode, request, is_safe=True)

@@ -71,21 +71,22 @@ class Schedules(Bundles):
         `repeat_all` lets a run that has been archived start from nothing.
         """
         at = at.isoformat() if isinstance(at, date) else at
-        options = {
+        options: dict[str, object] = {
             "from": [from_nodes] if isinstance(from_nodes, str) else list(from_nodes),
             "repeat_irrevocable": repeat_irrevocable,
             "bypass_approvals": bypass_approvals,
             "by": os.environ.get("USER") if by is None else by,
         }
 
-        def send(**more: object) -> views.Reruns:
-            body = {"from": at, "to": at, "repeat_all": repeat_all, "options": {**options, **more}}
+        def send(*, list_only: bool = False, **more: object) -> views.Reruns:
+            body = {"from": at, "to": at, "list_only": list_only, "repeat_all": repeat_all, "options": options | more}
             return self._call(views.Reruns, route("POST /v1/schedules/{id}/rerun", schedule, body=body))
 
+        if dry_run:
+            return send(dry_run=True)
         # The number of the graph's current run makes a resent request harmless.
-        planned = send(dry_run=True)
-        number = next((run.get("run") for run in planned.get("runs", [])), None)
-        return planned if dry_run else once_stopped(lambda: send(run=number))
+        number = next((run.get("run") for run in send(list_only=True).get("runs", [])), None)
+        return once_stopped(lambda: send(run=number))
 
     def delete_schedule(self, schedule: str) -> None:
         """Deletes a schedule. Its graphs remain."""

@@ -22,7 +22,7 @@ LONG_UPLOAD_SECONDS = 6.5  # longer than it takes to detect an unresponsive quee
 FINAL_FOR_ALL_COPIES = {
     *("bad-request", "not-found", "method-not-allowed", "conflict", "quorum-at-risk", "feature-level-too-low"),
     *("confirmation-required", "unknown-bundle", "no-store", "gone", "request-expired", "request-applied"),
-    *("files-gone", "too-large", "invalid", "key-reused", "upgrade-required"),
+    *("files-gone", "too-large", "invalid", "key-reused", "upgrade-required", "approval-bypassed"),
 }
 
 

@@ -9,7 +9,7 @@ from contextlib import suppress
 from contextvars import Token
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, TypeVar, cast, get_origin, overload
+from typing import TYPE_CHECKING, Any, TypeVar, get_origin, overload
 
 from ..errors import NotFoundError
 from .build.contents import Contents
@@ -117,8 +117,7 @@ class Graph:
         """Says what `run(id=id, resume=True)` would keep and what it would run, and changes nothing."""
         client = self._connect(client)
         earlier = client.graph(id)
-        plan = self._prepare(params, earlier).revise(client, earlier, options, dry_run=True)
-        return cast("views.RetryPlan", plan)
+        return self._prepare(params, earlier).plan(client, earlier, options)
 
     def _starter(
         self, params: Params, id: str | None, client: Client | None, resume: bool, options: ResumeOptions

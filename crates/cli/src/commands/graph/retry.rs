@@ -12,7 +12,7 @@ use tokio::time::{Instant, sleep};
 
 use super::wait::until_finished;
 use crate::console::Console;
-use crate::exit::Exit;
+use crate::exit::{Exit, Stop};
 use crate::input::bundle;
 use crate::input::graph_file::Submission;
 use crate::input::run_args::ParamArgs;
@@ -93,7 +93,7 @@ impl Retry {
             Some(file) => self.revise(file, &before, &options, client, console).await?,
             None => once_stopped(console, || self.send(&before, &options, client)).await?,
         };
-        let text = describe(&retried, &options);
+        let text = describe(&retried, &options, "--from");
         if self.wait {
             console.info(text.trim_end());
             return until_finished(std::slice::from_ref(&self.id), client, console).await;
@@ -113,6 +113,18 @@ impl Retry {
         let mut submission = Submission::read_revision(file, graph, self.params.options(file)?)?;
         if submission.has_files() {
             submission.pack(bundle::limit(client).await?)?;
+        }
+        if let Some(other) = submission.unrelated_id() {
+            let mut trial = options.clone();
+            trial.dry_run = true;
+            // The request itself reports why a plan cannot be made.
+            let plan = once_stopped(console, || submission.revise(client, &trial)).await.ok().and_then(|it| it.plan);
+            if let Some(removed) = plan.and_then(|plan| retry_plan::line("it would remove", &plan.removed)) {
+                let (file, id) = (&submission.file, &graph.id);
+                return Err(Stop::refused(format!(
+                    "{file} has the id {other}, not {id}, and {removed}; if it is the right file, give it the id {id}"
+                )));
+            }
         }
         let retried = once_stopped(console, || submission.revise(client, options)).await;
         let retried = retried.map_err(|error| submission.with_positions(error))?;
@@ -153,26 +165,29 @@ pub(crate) async fn once_stopped<T, F: Future<Output = Result<T, ClientError>>>(
     }
 }
 
-/// The outcome of a request, with its plan.
-pub(crate) fn describe(GraphRetry { graph, new, plan, .. }: &GraphRetry, options: &RunOptions) -> String {
+/// The outcome of a request, with its plan. `from` is the command's option that reruns a node.
+pub(crate) fn describe(GraphRetry { graph, new, plan, .. }: &GraphRetry, options: &RunOptions, from: &str) -> String {
     let (id, nodes, current) = (&graph.id, &graph.nodes, graph.run());
     let revision = graph.revisions.last().filter(|revision| revision.run == current);
     match (plan, revision) {
         (Some(plan), _) if options.dry_run => {
             let (totals, run) = (retry_plan::totals(plan), plan.run);
-            format!("{}{id}, run {run}: {totals}; nothing was changed\n", retry_plan::in_full(plan))
+            format!("{}{id}, run {run}: {totals}; nothing was changed\n", retry_plan::in_full(plan, from))
         }
         (Some(plan), Some(revision)) if *new => {
             let (totals, number) = (retry_plan::totals(plan), revision.number);
-            format!("{}{id} continues as revision {number}, run {current}: {totals}\n", retry_plan::in_short(plan))
+            format!(
+                "{}{id} continues as revision {number}, run {current}: {totals}\n",
+                retry_plan::in_short(plan, from)
+            )
         }
         _ if *new => {
-            let notes = plan.as_ref().map(retry_plan::notes).unwrap_or_default();
+            let notes = plan.as_ref().map(|plan| retry_plan::notes(plan, from)).unwrap_or_default();
             format!("{id} retried as run {current}; {} of {} already succeeded\n{notes}", nodes.succeeded, nodes.total)
         }
         _ if options.run.is_some_and(|run| current > run) || graph.finished_at.is_none() => {
             format!("{id} was already retried; run {current}: {}\n", graph.state)
         }
-        _ => format!("{id} has succeeded: nothing to retry; --from NODE reruns a part of it\n"),
+        _ => format!("{id} has succeeded: nothing to retry; {from} NODE reruns a part of it\n"),
     }
 }

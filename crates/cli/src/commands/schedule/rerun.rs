@@ -75,8 +75,7 @@ impl Rerun {
 
     async fn select(&self, client: &Client) -> anyhow::Result<Vec<PastRun>> {
         let [from, to] = [&self.from, &self.to].map(|bound| bound.clone().or(self.at.clone()).unwrap_or_default());
-        let mut request = view!(RerunRequest { from, to });
-        request.options.dry_run = true;
+        let request = view!(RerunRequest { from, to, list_only: true });
         let mut runs = client.rerun_schedule(&self.id, &request).await?.runs;
         if self.failed {
             runs.retain(|run| matches!(run.state.as_str(), "failed" | "expired"));
@@ -107,7 +106,7 @@ impl Rerun {
         let answer = once_stopped(console, || client.rerun_schedule(&self.id, &request)).await?;
         let done = answer.runs.into_iter().next().unwrap_or_else(|| run.clone());
         let text = match &done.retry {
-            Some(retry) => describe(retry, &request.options).replace("--from NODE", "--from-node NODE"),
+            Some(retry) => describe(retry, &request.options, "--from-node"),
             None if is_gone && self.choices.dry_run => warning + "\n",
             None => format!("the run of {} is {}, as {}\n", done.time, done.state, done.graph),
         };
@@ -120,8 +119,7 @@ impl Rerun {
     }
 
     async fn until_ended(&self, run: &PastRun, client: &Client, console: &Console) -> anyhow::Result<Graph> {
-        let mut request = view!(RerunRequest { from: run.time.clone(), to: run.time.clone() });
-        request.options.dry_run = true;
+        let request = view!(RerunRequest { from: run.time.clone(), to: run.time.clone(), list_only: true });
         while run.state == "queued"
             && client.rerun_schedule(&self.id, &request).await?.runs.iter().any(|run| run.state == "queued")
         {

@@ -34,10 +34,12 @@ impl From<Refusal> for Problem {
             | Refusal::UnknownToken(_) => Self::not_found(detail),
             Refusal::UpgradeRequired { .. } => Self::new(Kind::FeatureLevelTooLow, detail),
             Refusal::AttemptsStopping => Self::new(Kind::AttemptsStopping, detail),
-            Refusal::RepeatsIrrevocable { .. }
-            | Refusal::BypassesApprovals { .. }
-            | Refusal::AnswerPrecedesCode(_)
-            | Refusal::DeadlinePassedInRestore { .. } => Self::new(Kind::ConfirmationRequired, detail),
+            Refusal::BypassesApprovals { .. } | Refusal::AnswerPrecedesCode(_) => {
+                Self::new(Kind::ApprovalBypassed, detail)
+            }
+            Refusal::RepeatsIrrevocable { .. } | Refusal::DeadlinePassedInRestore { .. } => {
+                Self::new(Kind::ConfirmationRequired, detail)
+            }
             Refusal::UnknownBundle(_) => Self::new(Kind::UnknownBundle, detail),
             Refusal::TooManyUploads => Self::overloaded(detail),
             Refusal::RequestExpired => Self::new(Kind::RequestExpired, detail),

@@ -99,11 +99,13 @@ pub(crate) async fn show(
     }
     let (at, number, archived) = (snapshot.at, snapshot.graph.no, snapshot.archived.as_deref());
     let submitted_by = api.read_source(archived, |state| state.submitter(number).map(ToString::to_string));
+    let schedule = api.scheduled_as(&snapshot.graph).filter(|_| archived.is_none());
     let build = move |it: &GraphSnapshot| {
         let (mut view, shape) = (it.graph_view(), it.graph.shape());
+        view.schedule = schedule;
         view.submitted_by = submitted_by;
         view.run = Some(it.graph.run());
-        view.revisions = (2..).map_while(|number| retry_plan::revision_view(&it.graph, number)).collect();
+        view.revisions = retry_plan::revision_views(&it.graph);
         view.params = shape.params().map(|params| (**params).clone()).unwrap_or_default();
         view.max_parallel = shape.max_parallel();
         view.masked_results = it.masked_results();

@@ -11,7 +11,7 @@ use antfarm_api::views::{self, ScheduleChange, ScheduleList, WarningView};
 use antfarm_api::{ScheduleFilter, view};
 use antfarm_model::document::{self, Format, ReadOptions, ScheduleFile};
 use antfarm_model::{Fault, FeatureLevel, Limits, Name, Schedule, ScheduledTime, Timing, WallTime};
-use antfarm_scheduler::{Command, Refusal, Reply, RunKind, ScheduleCommand, ScheduleRecord};
+use antfarm_scheduler::{Command, Refusal, Reply, ScheduleCommand, ScheduleRecord};
 use axum::Json;
 use axum::extract::Path;
 use axum::http::{HeaderMap, StatusCode, header};
@@ -189,7 +189,7 @@ fn read(
     }
     let time = next_time(&schedule.timing, &schedule.timezone).unwrap_or(ScheduledTime::utc(now));
     let invalid = |message| vec![Fault { path: "graph".to_owned(), position: None, message }];
-    build_graph(&schedule, options.bundle, RunKind::Scheduled, time, limits).map_err(invalid)?;
+    build_graph(&schedule, options.bundle, time, limits).map_err(invalid)?;
     let command = ScheduleCommand::Define { definition: Arc::new(schedule.clone()), bundle: options.bundle };
     let (bytes, most) = (command.size(), limits.entry_bytes as usize / 2);
     if bytes > most {

@@ -1,4 +1,4 @@
-//! Extra state that lets a graph from before a restore keep its dependency order and deadlines.
+//! Extra state that lets a restored or retried graph keep its dependency order and deadlines.
 
 use antfarm_model::{Fence, NodeNo, WallTime};
 
@@ -13,10 +13,9 @@ use crate::state::shape::Scheduled;
 /// Maximum number of instance indexes or nodes in one snapshot record.
 const PER_RECORD: usize = 65_536;
 
-/// The extra state of a graph from before a restore, which exists from feature level 3 on. A retried graph uses
-/// `unreleased` too.
+/// The extra state of a graph that continues after a restore or a retry. It exists from feature level 3 on.
 #[derive(Debug, Clone, PartialEq, Default)]
-pub(crate) struct RestoredGraph {
+pub(crate) struct Continuation {
     /// Why the graph is paused; `None` once it is resumed.
     pub(crate) pause: Option<RestorePause>,
     /// The instances that have a result while their node still waits for a dependency or `not_before`, because of a
@@ -37,7 +36,7 @@ pub enum RestorePause {
     ByOperator,
 }
 
-/// A part of a [`RestoredGraph`] in a snapshot. `Head` comes first.
+/// A part of a [`Continuation`] in a snapshot. `Head` comes first.
 #[derive(Debug)]
 pub(crate) enum RestoredRecord {
     Head { pause: Option<RestorePause>, waived_until: Option<WallTime> },
@@ -49,7 +48,7 @@ impl GraphRecord {
     /// Why a restored graph is paused; `None` once it is resumed or stopped.
     #[doc(hidden)]
     pub fn restore_pause(&self) -> Option<RestorePause> {
-        self.restored.as_ref()?.pause.filter(|_| self.phase == GraphPhase::Paused)
+        self.continuation.as_ref()?.pause.filter(|_| self.phase == GraphPhase::Paused)
     }
 
     /// Whether the graph's deadlines are suspended until an operator resumes the graph. The previous cluster may have
@@ -103,7 +102,7 @@ impl GraphRecord {
     /// other nodes, whether the current revision did.
     #[doc(hidden)]
     pub fn had_list_before(&self, node: NodeNo, fence: Fence) -> bool {
-        let listed_at = self.restored.as_ref().and_then(|restored| restored.listed_at.get(&node));
+        let listed_at = self.continuation.as_ref().and_then(|restored| restored.listed_at.get(&node));
         self.revision_at(fence) == self.revision()
             && !self.lacks_list(node)
             && listed_at.is_none_or(|listed_at| fence >= *listed_at)
@@ -119,8 +118,8 @@ impl GraphRecord {
             .flat_map(|run| run.iter())
     }
 
-    pub(crate) fn restored_mut(&mut self) -> &mut RestoredGraph {
-        self.restored.get_or_insert_default()
+    pub(crate) fn continuation_mut(&mut self) -> &mut Continuation {
+        self.continuation.get_or_insert_default()
     }
 
     pub(crate) fn is_unreleased(&self, node: NodeNo, index: u32) -> bool {
@@ -132,11 +131,11 @@ impl GraphRecord {
     }
 
     pub(crate) fn unreleased(&self, node: NodeNo) -> Option<&SharedMap<u32, ()>> {
-        self.restored.as_ref()?.unreleased.get(&node)
+        self.continuation.as_ref()?.unreleased.get(&node)
     }
 
     pub(crate) fn restored_records(&self) -> Vec<RestoredRecord> {
-        let Some(restored) = &self.restored else { return Vec::new() };
+        let Some(restored) = &self.continuation else { return Vec::new() };
         let mut records =
             vec![RestoredRecord::Head { pause: restored.pause, waived_until: self.shape.anchor().waived_until }];
         for (&node, indexes) in restored.unreleased.iter() {
@@ -150,7 +149,7 @@ impl GraphRecord {
     }
 }
 
-impl RestoredGraph {
+impl Continuation {
     /// Reverses [`GraphRecord::restored_records`]. Also returns the time up to which deadlines are waived.
     pub(crate) fn load(records: Vec<RestoredRecord>) -> (Option<Box<Self>>, Option<WallTime>) {
         let (mut loaded, mut waived) = (None::<Box<Self>>, None);

@@ -54,7 +54,7 @@ impl Carried {
             gates: Chunked::default(),
             children: Chunked::default(),
             answers: SharedMap::default(),
-            restored: None,
+            continuation: None,
             large_arguments: SharedMap::default(),
             ..old.clone()
         };
@@ -196,17 +196,17 @@ impl Carrier<'_, '_> {
                 record.answers.insert(of, Arc::clone(answer));
             }
         }
-        let Some(restored) = &old.restored else { return };
+        let Some(restored) = &old.continuation else { return };
         for (node, indexes) in restored.unreleased.iter() {
             for (index, ()) in indexes.iter() {
                 if let Some((node, index)) = forward(record, (*node, *index)) {
-                    record.restored_mut().withhold(node, [index]);
+                    record.continuation_mut().withhold(node, [index]);
                 }
             }
         }
         for (node, fence) in restored.listed_at.iter() {
             if let Some(node) = moves.nodes.forward(node.0) {
-                record.restored_mut().listed_at.insert(NodeNo(node), *fence);
+                record.continuation_mut().listed_at.insert(NodeNo(node), *fence);
             }
         }
     }

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
-use antfarm_model::{ContentDigest, GraphNo, LogIndex, Overlap, Schedule, Span, WallTime};
+use antfarm_model::{ContentDigest, GraphNo, LogIndex, Name, Overlap, Schedule, Span, WallTime};
 use antfarm_planted::{Bug, planted};
 
 use super::history::{Advance, Run, RunKind, RunOutcome, RunRecord, RunTotals, SkipReason};
@@ -30,8 +30,8 @@ pub struct ScheduleRecord {
     pub(crate) queue: VecDeque<Queued>,
     pub(crate) history: VecDeque<RunRecord>,
     pub(crate) totals: RunTotals,
-    /// The latest trigger requests, with the times of their runs.
-    pub(crate) triggers: VecDeque<(u64, WallTime)>,
+    /// The latest triggers, which include those of all queued manual runs.
+    pub(crate) triggers: VecDeque<Trigger>,
     /// Sorted intervals `(after, last]` in which every scheduled time has had a graph. They outlive the graphs and
     /// their ids, so that a backfill does not repeat those times.
     pub(crate) covered: Vec<(WallTime, WallTime)>,
@@ -64,6 +64,22 @@ pub(crate) struct Queued {
     pub(crate) after: WallTime,
     /// The values that a trigger gave for this run.
     pub(crate) params: BTreeMap<String, String>,
+}
+
+/// A request for a manual run.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Trigger {
+    pub(crate) request: u64,
+    /// The time of the run, which names its graph.
+    pub(crate) time: WallTime,
+    /// The past time whose dates the run has in place of its own.
+    pub(crate) repeats: Option<WallTime>,
+}
+
+impl Trigger {
+    const fn run(&self) -> Run {
+        Run { time: self.time, kind: RunKind::Manual }
+    }
 }
 
 impl ScheduleRecord {
@@ -156,8 +172,35 @@ impl ScheduleRecord {
 
     /// The run that one of the latest trigger requests has queued.
     pub fn triggered_by(&self, request: u64) -> Option<Run> {
-        let &(_, time) = self.triggers.iter().find(|(known, _)| *known == request)?;
-        Some(Run { time, kind: RunKind::Manual })
+        self.triggers.iter().find(|trigger| trigger.request == request).map(Trigger::run)
+    }
+
+    /// The latest manual runs, oldest first, each with the past time that it repeats.
+    #[doc(hidden)]
+    pub fn manual_runs(&self) -> impl DoubleEndedIterator<Item = (Run, Option<WallTime>)> {
+        self.triggers.iter().map(|trigger| (trigger.run(), trigger.repeats))
+    }
+
+    /// The time whose dates the run with this graph has, if it is among the latest.
+    #[doc(hidden)]
+    pub fn time_of(&self, graph: &Name) -> Option<WallTime> {
+        let started = self.history.iter().rev().find_map(|entry| {
+            let is_it = matches!(&entry.outcome, RunOutcome::Started { id, .. } if id == graph);
+            is_it.then_some(Run { time: entry.times.first, kind: entry.kind })
+        })?;
+        Some(self.time_repeated_by(started).unwrap_or(started.time))
+    }
+
+    /// The past time that a manual run repeats.
+    #[doc(hidden)]
+    pub fn time_repeated_by(&self, run: Run) -> Option<WallTime> {
+        self.triggers.iter().find(|trigger| trigger.run() == run)?.repeats
+    }
+
+    /// The latest manual run that repeats a past time.
+    #[doc(hidden)]
+    pub fn repeat_of(&self, time: WallTime) -> Option<Run> {
+        self.manual_runs().rev().find_map(|(run, repeats)| (repeats == Some(time)).then_some(run))
     }
 
     /// The latest outcomes, in the order in which they were recorded.

@@ -32,7 +32,7 @@ stored_enum! {
         Resources(Box<ResourceCommandV4>),
         Retry(Box<RetryCommandV4>),
         Archive(Box<ArchiveCommandV4>),
-        TriggerRun { id: Name, request: u64, params: ParamsV4 },
+        TriggerRun { id: Name, request: u64, params: ParamsV4, repeats: Option<u64> },
     }
 }
 
@@ -68,8 +68,13 @@ impl Frozen<Command> for CommandV4 {
         {
             return Self::Archive(Frozen::freeze(archive));
         }
-        if let Command::Schedule(ScheduleCommand::TriggerRun { id, request, params }) = command {
-            return Self::TriggerRun { id: id.clone(), request: *request, params: Frozen::freeze(params) };
+        if let Command::Schedule(ScheduleCommand::TriggerRun { id, request, params, repeats }) = command {
+            return Self::TriggerRun {
+                id: id.clone(),
+                request: *request,
+                params: Frozen::freeze(params),
+                repeats: Frozen::freeze(repeats),
+            };
         }
         Self::V3(CommandV3::freeze(command))
     }
@@ -79,9 +84,12 @@ impl Frozen<Command> for CommandV4 {
             Self::V3(older) => older.thaw(),
             Self::Retry(retry) => Command::Retry(retry.thaw()),
             Self::Archive(archive) => Command::Archive(archive.thaw()),
-            Self::TriggerRun { id, request, params } => {
-                Command::Schedule(ScheduleCommand::TriggerRun { id, request, params: params.thaw() })
-            }
+            Self::TriggerRun { id, request, params, repeats } => Command::Schedule(ScheduleCommand::TriggerRun {
+                id,
+                request,
+                params: params.thaw(),
+                repeats: repeats.thaw(),
+            }),
             Self::Flow(flow) => Command::Flow(flow.thaw()),
             Self::Resources(resources) => Command::Resources(resources.thaw()),
             Self::SetSecrets { forager, incarnation, secrets } => Command::Lease(LeaseCommand::SetSecrets {

@@ -12,7 +12,7 @@ use super::flow::FlowRecord;
 use super::{Record, Records, concat};
 use crate::collections::{Chunked, SharedMap};
 use crate::state::{
-    Anchor, Checkpoint, Core, Counts, Gate, GraphPhase, GraphRecord, Instance, InstanceId, NodeProgress, RestoredGraph,
+    Anchor, Checkpoint, Continuation, Core, Counts, Gate, GraphPhase, GraphRecord, Instance, InstanceId, NodeProgress,
     RestoredRecord, ResultIndex, Revision, Shape, ToolUse, files_bytes,
 };
 
@@ -232,7 +232,7 @@ impl GraphBody {
     /// Builds the graph from its records. Returns `None` if they are inconsistent.
     pub(super) fn complete(self, head: GraphHead, core: &Core) -> Option<GraphRecord> {
         let Self { nodes, progress, instances, controls, constraints, retried, expanded, gates, item_keys, .. } = self;
-        let (restored, waived_until) = RestoredGraph::load(self.restored);
+        let (continuation, waived_until) = Continuation::load(self.restored);
         let GraphHead { id, on_failure, on_deadline, .. } = head;
         let graph = GraphDefinition {
             on_failure,
@@ -279,7 +279,7 @@ impl GraphBody {
             run: retried.map_or(1, |(run, _)| run),
             revisions: self.revisions,
             item_keys,
-            restored,
+            continuation,
             large_arguments: SharedMap::default(),
             submitter: None,
             schedule: None,

@@ -112,7 +112,8 @@ fn a_schedules_bundle_is_part_of_its_definition_and_lives_as_long() {
 #[test]
 fn a_scheduled_run_keeps_its_bundle_after_the_schedule_is_deleted() {
     let mut cluster = without_store();
-    let trigger = Command::Schedule(ScheduleCommand::TriggerRun { id: name("s"), request: 1, params: [].into() });
+    let trigger =
+        Command::Schedule(ScheduleCommand::TriggerRun { id: name("s"), request: 1, params: [].into(), repeats: None });
     cluster.apply(vec![put_bundle(BUNDLE), put_schedule(Some(BUNDLE)), trigger]);
     cluster.advance_time(StoredBundle::KEPT_FOR);
     let pending = cluster.state.startable_schedules().next().expect("the run is queued");

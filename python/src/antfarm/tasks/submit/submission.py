@@ -12,11 +12,12 @@ import warnings
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
+from functools import cached_property
 from pathlib import Path
-from typing import Any
+from typing import Any, cast
 
 from ...client import Client, views
-from ...errors import ConflictError, InvalidError, printable
+from ...errors import ConflictError, InvalidError, NotFoundError, printable
 from ..build.contents import Entry
 from ..build.options import PARAM_TYPES, ResumeOptions
 from ..build.scope import Scope
@@ -53,6 +54,10 @@ class Submission:
         made_idempotent = sorted(name for name in idempotent if not is_declared_idempotent(find(name)))
         self.bundle = Bundle(self.contents, files, dependencies, made_idempotent)
 
+    @cached_property
+    def archive(self) -> bytes:
+        return self.bundle.archive(BUNDLE_DIRECTORY)
+
     def new_run(self, id: str | None, client: Client) -> Run:
         unique = f"{self.name:.103}-{time.strftime('%Y%m%d-%H%M%S', time.gmtime())}-{secrets.token_hex(4)}"
         return Run(client, unique if id is None else id, self.scope, self.contents.files)
@@ -70,9 +75,9 @@ class Submission:
     def submit(self, run: Run) -> None:
         try:
             with self.explaining_size():
-                graph = run.client.submit(self.document(run.id), files=self.bundle.archive(BUNDLE_DIRECTORY))
+                graph = run.client.submit(self.document(run.id), files=self.archive)
         except ConflictError as error:
-            if "graph retry" not in error.detail:
+            if error.kind != "conflict" or not can_continue(run):
                 raise
             advice = "once it has finished, resume=True continues it with this source; another id runs everything again"
             detail = f"another graph with the id {run.id} exists: {advice}"
@@ -80,29 +85,35 @@ class Submission:
         warn(graph.get("warnings", []))
 
     def resume(self, run: Run, earlier: views.Graph, options: ResumeOptions) -> None:
-        if preview := self.revise(run.client, earlier, options, dry_run=True):
-            check_numbered_calls(preview, self.scope.nodes)
-        run.plan = plan = self.revise(run.client, earlier, options, dry_run=False)
+        self.plan(run.client, earlier, options)
+        run.plan = plan = self.revise(run.client, earlier, options, dry_run=False).get("plan")
         if plan and plan["changed_files"] and not plan["runs"]:
             message = f"{run.id} has succeeded with older code, and nothing runs again; name the calls in rerun=[...]"
             warnings.warn(message, GraphWarning, stacklevel=3)
 
+    def plan(self, client: Client, earlier: views.Graph, options: ResumeOptions) -> views.RetryPlan:
+        """The whole plan, with the warnings and refusals that only the source can give."""
+        planned = self.revise(client, earlier, options, dry_run=True)
+        plan = cast("views.RetryPlan", planned["plan"])
+        warn(planned.get("warnings", []))
+        check_numbered_calls(plan, self.scope.nodes)
+        return plan
+
     def revise(
         self, client: Client, earlier: views.Graph, options: ResumeOptions, *, dry_run: bool
-    ) -> views.RetryPlan | None:
+    ) -> views.RetriedGraph:
         with self.explaining_size(), naming_keywords():
-            revised = client.revise(
+            return client.revise(
                 earlier["id"],
                 self.document(earlier["id"]),
-                files=self.bundle.archive(BUNDLE_DIRECTORY),
+                files=self.archive,
                 from_nodes=options.get("rerun", ()),
                 dry_run=dry_run,
+                whole_plan=dry_run,
                 repeat_irrevocable=options.get("repeat_irrevocable", False),
                 bypass_approvals=options.get("bypass_approvals", False),
                 run=earlier.get("run", 1),
             )
-        warn([] if dry_run else revised.get("warnings", []))
-        return revised.get("plan")
 
     def document(self, id: str) -> dict[str, Any]:
         """The graph under this id, with a record of the given parameters for a later revision."""
@@ -110,7 +121,7 @@ class Submission:
         return self.graph() | {"id": id} | ({"x-antfarm-params": given} if given else {})
 
     def schedule(self, timing: dict[str, Any], client: Client | None) -> views.AppliedSchedule:
-        document, files = timing | {"graph": self.graph()}, self.bundle.archive(BUNDLE_DIRECTORY)
+        document, files = timing | {"graph": self.graph()}, self.archive
         with self.explaining_size():
             applied = (client or Client()).apply_schedule(self.name, document, files=files)
         warn(applied.get("warnings", []))
@@ -155,6 +166,14 @@ class Submission:
                 raise
             advice = "let a task fetch it" if "bundle" in error.detail else "pass it as a Path, or in parts with map()"
             raise GraphError(f"{error}\nThe largest value is {place}, with {size} bytes; {advice}") from None
+
+
+def can_continue(run: Run) -> bool:
+    """Whether the run's id belongs to a graph that the cluster still holds."""
+    try:
+        return not run.client.graph(run.id).get("archived")
+    except NotFoundError:
+        return False
 
 
 @contextmanager

@@ -14,7 +14,7 @@ use axum::extract::Path;
 use axum::http::HeaderMap;
 use bytes::Bytes;
 
-use super::retry_plan::{plan_view, revision_view};
+use super::retry_plan::{plan_view, revision_views};
 use super::snapshot::GraphSnapshot;
 use super::submit::{Reader, read_options, warning_view};
 use super::upload::{Upload, part_bytes};
@@ -107,6 +107,7 @@ fn run_options(query: Vec<(String, String)>) -> Result<(RunOptions, Vec<(String,
             "dry_run" => options.dry_run = flag()?,
             "repeat_irrevocable" => options.repeat_irrevocable = flag()?,
             "bypass_approvals" => options.bypass_approvals = flag()?,
+            "whole_plan" => options.whole_plan = flag()?,
             "by" => options.by = Some(value),
             _ => others.push((key, value)),
         }
@@ -164,7 +165,8 @@ impl Api {
         }
         let Some(document) = document else {
             let from = command.from.clone();
-            let plan = plan_view(command.run, self.build_large_view(move || basis.preview(&from)).await, Vec::new());
+            let plan =
+                plan_view(command.run, self.build_large_view(move || basis.preview(&from)).await, Vec::new(), options);
             let proposal = Command::Retry(Box::new(command));
             let reply = if options.dry_run { None } else { Some(self.propose(proposal).await?) };
             return self.retried(&id, reply.as_ref(), Some(plan)).await;
@@ -174,7 +176,7 @@ impl Api {
         let asks_again = preview.steps.iter().any(|step| step.action == RetryAction::Run(RetryReason::AsksAgain));
         let restarts =
             asks_again && preview.steps.iter().any(|step| step.action == RetryAction::Run(RetryReason::InChild));
-        let plan = plan_view(command.run, preview, changed_files);
+        let plan = plan_view(command.run, preview, changed_files, options);
         let explain = |mut problem: Problem| {
             if restarts && problem.kind == Kind::ConfirmationRequired && !plan.irrevocable.is_empty() {
                 problem.detail += ". An approval asks again, which restarts the unfinished sub-graphs after it; \
@@ -261,7 +263,7 @@ impl Api {
     ) -> Result<Indexed<GraphRetry>, Problem> {
         let snapshot = self.snapshot(id)?;
         let (at, record) = (snapshot.at, &snapshot.graph);
-        let (run, revisions) = (record.run(), (2..).map_while(|number| revision_view(record, number)).collect());
+        let (run, revisions) = (record.run(), revision_views(record));
         let mut graph = self.build_view(snapshot, GraphSnapshot::graph_view).await;
         (graph.run, graph.revisions) = (Some(run), revisions);
         Ok(Indexed { at, view: view!(GraphRetry { graph, new: reply == Some(&Reply::Retried { new: true }), plan }) })

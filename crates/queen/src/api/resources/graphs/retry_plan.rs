@@ -1,5 +1,6 @@
 //! Builds the views of a retry's plan and of a graph's revisions.
 
+use antfarm_api::requests::RunOptions;
 use antfarm_api::view;
 use antfarm_api::views::{RetryPlan, RetryStep, Revision};
 use antfarm_files::Bundle;
@@ -10,10 +11,16 @@ use crate::api::Api;
 use crate::api::http::problem::Problem;
 use crate::convert::hex;
 
-/// The most entries in each list of a plan.
+/// The most entries in each list of a plan, unless the request asks for all.
 const MAX_LISTED: usize = 1_000;
 
-pub(super) fn plan_view(run: u32, preview: RetryPreview, changed_files: Vec<String>) -> RetryPlan {
+pub(super) fn plan_view(
+    run: u32,
+    preview: RetryPreview,
+    changed_files: Vec<String>,
+    options: &RunOptions,
+) -> RetryPlan {
+    let most = if options.whole_plan { usize::MAX } else { MAX_LISTED };
     let RetryPreview { mut steps, removed, irrevocable, approvals, cleaned_up, .. } = preview;
     let total = |is_counted: fn(RetryAction) -> bool| {
         steps.iter().filter(|step| is_counted(step.action)).map(|step| step.count).sum()
@@ -21,11 +28,11 @@ pub(super) fn plan_view(run: u32, preview: RetryPreview, changed_files: Vec<Stri
     let runs = total(|action| matches!(action, RetryAction::Run(_)));
     let keeps = total(|action| matches!(action, RetryAction::Keep { .. }));
     let from_older_code = total(|action| action == RetryAction::Keep { is_from_older_code: true });
-    let more_steps = steps.len().saturating_sub(MAX_LISTED) as u64;
+    let more_steps = steps.len().saturating_sub(most) as u64;
     if more_steps > 0 {
         steps.sort_by_key(|step| !matches!(step.action, RetryAction::Run(_)));
     }
-    let steps = steps.into_iter().take(MAX_LISTED).map(|step| {
+    let steps = steps.into_iter().take(most).map(|step| {
         let (action, reason) = match step.action {
             RetryAction::Run(reason) => ("run", Some(reason_name(reason))),
             RetryAction::Keep { is_from_older_code } => ("keep", is_from_older_code.then_some("older_code")),
@@ -34,7 +41,7 @@ pub(super) fn plan_view(run: u32, preview: RetryPreview, changed_files: Vec<Stri
         let (action, reason) = (action.to_owned(), reason.map(str::to_owned));
         view!(RetryStep { node: step.node, action, reason, count: step.count, examples: step.examples })
     });
-    let first = |names: Vec<String>| names.into_iter().take(MAX_LISTED).collect();
+    let first = |names: Vec<String>| names.into_iter().take(most).collect();
     view!(RetryPlan {
         run,
         runs,
@@ -63,6 +70,10 @@ const fn reason_name(reason: RetryReason) -> &'static str {
         RetryReason::InChild => "sub_graph",
         RetryReason::AsksAgain => "asks_again",
     }
+}
+
+pub(super) fn revision_views(graph: &GraphRecord) -> Vec<Revision> {
+    (2..).map_while(|number| revision_view(graph, number)).collect()
 }
 
 /// The revision with this number; `None` for the submitted document.

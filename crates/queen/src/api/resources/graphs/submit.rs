@@ -218,7 +218,12 @@ pub(crate) struct Reader<'a> {
     pub(crate) was_removed: &'a dyn Fn(&GraphDefinition) -> bool,
 }
 
-impl Reader<'_> {
+impl<'a> Reader<'a> {
+    #[cfg(test)]
+    pub(crate) fn knowing(known: &'a [String]) -> Self {
+        Self { limits: Limits::default(), known, now: WallTime(0), records_params: true, was_removed: &|_| false }
+    }
+
     /// Parses and validates a graph. On failure, returns all errors, including unknown tools.
     pub(crate) fn read(&self, body: &[u8], options: &ReadOptions) -> Result<ParsedGraph, Vec<Fault>> {
         let Self { ref limits, known, now, records_params, was_removed } = *self;
@@ -294,13 +299,7 @@ mod tests {
     fn validation_errors(body: &str, is_ndjson: bool) -> Vec<String> {
         let known = ["echo".to_owned(), "sleep".to_owned()];
         let options = ReadOptions::new(if is_ndjson { Format::Ndjson } else { Format::Detect });
-        let reader = Reader {
-            limits: Limits::default(),
-            known: &known,
-            now: WallTime(0),
-            records_params: true,
-            was_removed: &|_| false,
-        };
+        let reader = Reader::knowing(&known);
         match reader.read(body.as_bytes(), &options) {
             Ok(_) => Vec::new(),
             Err(errors) => errors.iter().map(ToString::to_string).collect(),

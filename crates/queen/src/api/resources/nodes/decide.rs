@@ -1,6 +1,5 @@
 //! Records an operator's decision about an instance whose outcome is unknown.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use antfarm_api::Verdict as Requested;
@@ -12,7 +11,6 @@ use antfarm_scheduler::{Command, Decision, InstanceId, Reply, Rule, Verdict};
 use axum::Json;
 use axum::extract::Path;
 use bytes::Bytes;
-use serde_json::value::RawValue;
 
 use crate::api::Api;
 use crate::api::http::extract::json;
@@ -34,13 +32,13 @@ pub(crate) async fn post(
     let snapshot = api.unless_archived(&id, Api::snapshot).await?;
     let instance = snapshot.instance_id(&node)?;
     let is_correction = request.verdict == Requested::Succeed && snapshot.graph.can_be_corrected(instance);
-    let unusable = if is_correction { check_users(&snapshot, instance, &body) } else { Ok(()) };
+    let unusable = if is_correction { check_users(&snapshot, instance, request.result.is_some()) } else { Ok(()) };
     drop(snapshot);
     if is_correction {
         api.require_level(Rule::Revisions.since(), "`succeed` for a failed node").await?;
         unusable?;
     }
-    let verdict = match (request.verdict, request.result) {
+    let verdict = match (request.verdict, request.result.filter(|it| it.as_str() != "null")) {
         (Requested::Retry, None) => Verdict::Retry { assume_ended: request.assume_ended },
         (Requested::Fail, None) => Verdict::Fail,
         (Requested::Succeed, result) => {
@@ -63,10 +61,7 @@ pub(crate) async fn post(
 }
 
 /// A decision cannot be taken back, so refuses one that would leave a later node without what it needs.
-fn check_users(snapshot: &GraphSnapshot, id: InstanceId, body: &[u8]) -> Result<(), Problem> {
-    // The request's type cannot tell a result of null from none.
-    let has_result =
-        serde_json::from_slice::<BTreeMap<String, &RawValue>>(body).is_ok_and(|it| it.contains_key("result"));
+fn check_users(snapshot: &GraphSnapshot, id: InstanceId, has_result: bool) -> Result<(), Problem> {
     let mut users = snapshot.graph.shape().users_of(id.node, id.index);
     let Some((node, takes_outputs)) = users.find(|(_, takes_outputs)| *takes_outputs || !has_result) else {
         return Ok(());

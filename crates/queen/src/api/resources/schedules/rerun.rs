@@ -4,10 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use antfarm_api::requests::{NoQuery, RerunRequest};
 use antfarm_api::view;
-use antfarm_api::views::{PastRun, Reruns};
+use antfarm_api::views::{PastRun, Reruns, ScheduledAs};
 use antfarm_calendar::Calendar;
-use antfarm_model::{Name, Schedule, ScheduledTime, WallTime, item_digest};
-use antfarm_scheduler::{Command, Reply, Rule, RunKind, RunOutcome, ScheduleCommand, ScheduleRecord};
+use antfarm_model::{ScheduledTime, WallTime};
+use antfarm_scheduler::{Command, GraphRecord, Reply, Rule, RunKind, RunOutcome, ScheduleCommand, ScheduleRecord};
 use axum::Json;
 use axum::extract::Path;
 use bytes::Bytes;
@@ -18,7 +18,7 @@ use crate::api::Api;
 use crate::api::http::extract::json;
 use crate::api::http::problem::{Kind, Problem};
 
-/// Lists the runs in a range. Unless this is a dry run, the range must have one, which is continued.
+/// Continues the one run in a range, or lists all that are in it.
 pub(crate) async fn rerun(api: Api, Path(id): Path<String>, _: NoQuery, body: Bytes) -> Result<Json<Reruns>, Problem> {
     let (id, request): (_, RerunRequest) = (schedule_id(&id)?, json(&body)?);
     api.require_level(Rule::Revisions.since(), "`schedule rerun`").await?;
@@ -45,9 +45,9 @@ pub(crate) async fn rerun(api: Api, Path(id): Path<String>, _: NoQuery, body: By
     runs.extend(triggered.into_iter().filter(|(time, _)| (first..=last).contains(&rounded(time.at))));
     runs.sort_by_key(|(time, _)| time.at);
     match &mut runs[..] {
+        _ if request.list_only => {}
         [(_, run)] if request.options.dry_run && matches!(run.state.as_str(), "queued" | "running" | "paused") => {}
         [(time, run)] => api.continue_run(&record, *time, run, &request).await?,
-        _ if request.options.dry_run => {}
         [] => return Err(Problem::not_found(format!("the schedule {id} has no run at that time: backfill it"))),
         several => return Err(Problem::bad_request(format!("the range has {} runs: name one", several.len()))),
     }
@@ -55,18 +55,24 @@ pub(crate) async fn rerun(api: Api, Path(id): Path<String>, _: NoQuery, body: By
 }
 
 impl Api {
+    /// The schedule of a finished graph, and the time by which a rerun finds it.
+    pub(crate) fn scheduled_as(&self, graph: &GraphRecord) -> Option<ScheduledAs> {
+        graph.finished_at?;
+        let (id, time) = self.shared.replica.read(|state| {
+            let record = state.schedule(state.schedule_of(graph.no)?)?;
+            Some((record.definition().id.to_string(), record.time_of(&graph.shape().graph().id)?))
+        })?;
+        Some(view!(ScheduledAs { id, time: time.to_string() }))
+    }
+
     /// The manual runs whose graphs are still there, except those that repeat another time.
     fn triggered_runs(&self, record: &ScheduleRecord, calendar: &Calendar) -> Vec<(ScheduledTime, PastRun)> {
         self.shared.replica.read(|state| {
-            let manual = record.history().filter(|entry| entry.kind == RunKind::Manual);
-            let runs = manual.filter_map(|entry| {
-                let RunOutcome::Started { graph, id, .. } = &entry.outcome else { return None };
-                let (graph, time) = (state.graph(*graph)?, calendar.localize(entry.times.first));
-                let is_repeat =
-                    graph.shape().params().is_some_and(|given| given.contains_key(Schedule::TIME_PARAMS[0]));
+            let runs = record.manual_runs().filter(|(_, repeats)| repeats.is_none()).filter_map(|(run, _)| {
+                let (id, time) = (run.graph_id(record.definition()), calendar.localize(run.time));
+                let graph = state.graph_named(id.as_str()).filter(|it| state.schedule_of(it.no).is_some())?;
                 let (state, run) = (graph.state().as_str().to_owned(), Some(graph.run()));
-                (!is_repeat)
-                    .then(|| (time, view!(PastRun { time: time.local_time(), graph: id.to_string(), state, run })))
+                Some((time, view!(PastRun { time: time.local_time(), graph: id.to_string(), state, run })))
             });
             runs.collect()
         })
@@ -74,7 +80,7 @@ impl Api {
 
     /// The latest graph for a scheduled time; `None` if the time has had none.
     async fn past_run(&self, record: &ScheduleRecord, time: ScheduledTime) -> Result<Option<PastRun>, Problem> {
-        let repeat = repeat_requests(time.at).map_while(|request| record.triggered_by(request)).last();
+        let repeat = record.repeat_of(time.at);
         let id = repeat.map_or_else(|| record.definition().run_id(time.at), |run| run.graph_id(record.definition()));
         let view = |state: &str, run| {
             Some(view!(PastRun { time: time.local_time(), graph: id.to_string(), state: state.to_owned(), run }))
@@ -118,8 +124,7 @@ impl Api {
         let is_scheduled = id == schedule.run_id(time.at);
         let given =
             snapshot.graph.shape().params().filter(|_| !is_scheduled).map(|it| (**it).clone()).unwrap_or_default();
-        let own = given.iter().filter(|(name, _)| !Schedule::TIME_PARAMS.contains(&name.as_str()));
-        let own = own.filter_map(|(name, value)| Some((name.clone(), value.clone()?))).collect();
+        let own = given.iter().filter_map(|(name, value)| Some((name.clone(), value.clone()?))).collect();
         let compile = move || schedule.with_params(&own, &limits)?.run_graph(id, time, &limits);
         let mut document = self.run_with_parse_permit(compile).await?.map_err(Problem::invalid)?;
         (document.bundle, document.params) = (record.bundle(), given);
@@ -148,21 +153,12 @@ impl Api {
             );
             return Err(Problem::new(Kind::ConfirmationRequired, detail));
         }
-        let id: Name = record.definition().id.clone();
-        let number = repeat_requests(time.at).find(|request| record.triggered_by(*request).is_none());
-        let params = BTreeMap::from([(Schedule::TIME_PARAMS[0].to_owned(), time.at.to_string())]);
-        let command = ScheduleCommand::TriggerRun { id, request: number.unwrap_or_default(), params };
+        let (id, request) = (record.definition().id.clone(), self.shared.env.random());
+        let command = ScheduleCommand::TriggerRun { id, request, params: BTreeMap::new(), repeats: Some(time.at) };
         let Reply::Triggered { run: queued, .. } = self.propose(Command::Schedule(command)).await? else {
             return Err(Problem::outcome_unknown());
         };
         (run.graph, run.state) = (queued.graph_id(record.definition()).to_string(), "queued".to_owned());
         Ok(())
     }
-}
-
-/// The request ids of the triggers that repeat a time, in order. They let a later request find those runs.
-fn repeat_requests(time: WallTime) -> impl Iterator<Item = u64> {
-    let digest = item_digest(&time.0.to_string());
-    let first = u64::from_le_bytes(std::array::from_fn(|at| digest[at]));
-    (0..).map(move |number| first.wrapping_add(number))
 }

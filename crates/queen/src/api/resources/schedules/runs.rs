@@ -8,7 +8,7 @@ use antfarm_api::requests::{BackfillRequest, NoQuery, TriggerRunRequest};
 use antfarm_api::views::{Backfilled, TriggeredRun};
 use antfarm_calendar::Calendar;
 use antfarm_model::{Fault, Limits, Name, Overlap, ScheduledTime, WallTime};
-use antfarm_scheduler::{Command, Reply, Rule, RunKind, ScheduleCommand, ScheduleRecord};
+use antfarm_scheduler::{Command, Reply, Rule, ScheduleCommand, ScheduleRecord};
 use axum::Json;
 use axum::extract::Path;
 use bytes::Bytes;
@@ -21,7 +21,7 @@ use crate::api::http::problem::Problem;
 use crate::api::resources::graphs::submit::unknown_tools_in_graph;
 use crate::capacity::Reservation;
 use crate::capacity::watermarks::Demand;
-use crate::leader::schedules::build_graph;
+use crate::leader::schedules::encode_run;
 
 /// How long a trigger waits for its run to start, so that the client can read the graph immediately.
 const START_TIMEOUT: Duration = Duration::from_secs(1);
@@ -35,7 +35,7 @@ pub(crate) async fn trigger(
     let (id, TriggerRunRequest { request_id, params }) = (schedule_id(&id)?, json(&body)?);
     let request = request_id.unwrap_or_else(|| api.shared.env.random());
     let reservation = api.admit_params(&id, request, &params).await?;
-    let command = Command::Schedule(ScheduleCommand::TriggerRun { id: id.clone(), request, params });
+    let command = Command::Schedule(ScheduleCommand::TriggerRun { id: id.clone(), request, params, repeats: None });
     let Reply::Triggered { run, new } = api.propose(command).await? else { return Err(Problem::outcome_unknown()) };
     drop(reservation);
     let (mut applied, deadline) = (api.shared.replica.applied(), Instant::now() + START_TIMEOUT);
@@ -96,7 +96,7 @@ fn check_run(
         return Err(unknown);
     }
     let invalid = |message| vec![Fault { path: "params".to_owned(), position: None, message }];
-    build_graph(&schedule, record.bundle(), RunKind::Manual, time, limits).map(drop).map_err(invalid)
+    encode_run(graph, record.bundle(), limits).map(drop).map_err(invalid)
 }
 
 pub(crate) async fn backfill(

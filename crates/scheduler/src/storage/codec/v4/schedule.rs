@@ -1,13 +1,14 @@
-//! The stored form of a schedule whose queued runs have parameters.
+//! The stored form of a schedule whose triggers have parameters or repeat a past time.
 
 use std::sync::Arc;
 
-use crate::state::{Queued, ScheduleRecord};
+use crate::state::{Queued, ScheduleRecord, Trigger};
 use crate::storage::codec::frozen::{Frozen, frozen};
 use crate::storage::codec::v2::schedule::{NextV2, PauseV2, RunRecordV2, RunTotalsV2, RunV2, ScheduleV2};
 
 pub(super) type ParamsV4 = Vec<(Arc<str>, Arc<str>)>;
 
+frozen! { struct TriggerV4 for Trigger { request: u64, time: u64, repeats: Option<u64> } }
 frozen! { struct QueuedV4 for Queued { run: RunV2, after: u64, params: ParamsV4 } }
 
 frozen! {
@@ -26,7 +27,7 @@ frozen! {
         queue: Vec<QueuedV4>,
         history: Vec<RunRecordV2>,
         totals: RunTotalsV2,
-        triggers: Vec<(u64, u64)>,
+        triggers: Vec<TriggerV4>,
         covered: Vec<(u64, u64)>,
         digest: (),
     }

@@ -151,19 +151,18 @@ impl GraphSnapshot {
 /// `attempt` is a fencing token, or `failed` for the instance's latest failure.
 fn kept_files(snapshot: &GraphSnapshot, node: &str, attempt: &str) -> Result<(NodeRef, Outputs), Problem> {
     let id = snapshot.instance_id(node)?;
-    let mut closed = snapshot.graph.instance(id.node, id.index).into_iter().flat_map(|it| it.closed.iter().rev());
     let fence = if attempt == "failed" {
+        let closed = snapshot.graph.instance(id.node, id.index).into_iter().flat_map(|it| it.closed.iter().rev());
         closed.map(|it| it.fence).find(|fence| snapshot.graph.keeps_files_of(AttemptId { instance: id, fence: *fence }))
     } else {
         let invalid = |_| Problem::bad_request(format!("after @, write a fencing token or `failed`, not {attempt:?}"));
-        let fence = Fence(attempt.parse().map_err(invalid)?);
-        closed.any(|it| it.fence == fence).then_some(fence)
+        Some(Fence(attempt.parse().map_err(invalid)?))
     };
     let kept = fence.and_then(|fence| snapshot.kept_files(id, fence)).ok_or_else(|| {
-        Problem::conflict(if snapshot.graph.shape().options(id.node).launch.keep_on_failure.is_empty() {
-            format!("{node} keeps no files of failed attempts: its node has no `keep_on_failure`")
-        } else {
+        Problem::conflict(if snapshot.graph.shape().options(id.node).launch.keeps_files() {
             format!("{node} has no such failed attempt with kept files; `antfarm node show` lists its attempts")
+        } else {
+            format!("{node} keeps no files of failed attempts: its node has no `keep_on_failure`")
         })
     })?;
     Ok((NodeRef { node: id.node, index: Some(id.index) }, kept))
@@ -172,7 +171,7 @@ fn kept_files(snapshot: &GraphSnapshot, node: &str, attempt: &str) -> Result<(No
 fn count(snapshot: &GraphSnapshot, node_ref: NodeRef) -> Result<Total, Problem> {
     let (graph, name) = (&snapshot.graph, snapshot.name(node_ref));
     let is_parent = graph.shape().options(node_ref.node).sub_graph().is_some();
-    let keeps_files = !graph.shape().options(node_ref.node).launch.keep_on_failure.is_empty();
+    let keeps_files = graph.shape().options(node_ref.node).launch.keeps_files();
     if keeps_files && snapshot.outputs(node_ref).is_none() {
         return Err(Problem::conflict(format!(
             "{name} has no outputs; for the files that a failed attempt has kept, add --failed, or in a URL, @failed"

@@ -121,8 +121,13 @@ impl Fabric {
         self.state().link(from, to).impairment = impairment;
     }
 
+    /// Without a limit on its bandwidth, a link sends what it has queued at once.
     pub(in crate::sim) fn set_shape(&self, from: Host, to: Host, shape: Shape) {
-        self.state().link(from, to).shape = shape;
+        let mut state = self.state();
+        if state.link(from, to).reshape(shape) {
+            let latest = Instant::now() + state.transit(from, to, 0);
+            state.pipes.values_mut().filter(|it| it.from == from && it.to == to).for_each(|it| it.deliver_by(latest));
+        }
     }
 
     /// The number of bytes sent from `from` to `to` while the link was not cut.

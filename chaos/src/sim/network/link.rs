@@ -58,7 +58,7 @@ pub(super) struct Link {
     pub(super) cuts: u32,
     pub(super) filters: Vec<Filter>,
     pub(super) impairment: Impairment,
-    pub(super) shape: Shape,
+    shape: Shape,
     /// The time at which the send queue becomes empty.
     free_at: Option<Instant>,
     pub(super) sent_bytes: u64,
@@ -73,6 +73,12 @@ impl Link {
         let applies =
             |filter: &Filter| bytes >= filter.min_bytes && filter.server.as_ref().is_none_or(|it| it == server);
         self.cuts > 0 || self.filters.iter().any(applies)
+    }
+
+    /// Changes the shape. Returns whether that has emptied a queue.
+    pub(super) fn reshape(&mut self, shape: Shape) -> bool {
+        self.shape = shape;
+        shape.nanos_per_byte == 0 && self.free_at.take().is_some_and(|at| at > Instant::now())
     }
 
     pub(super) fn max_chunk_bytes(&self) -> usize {
@@ -104,5 +110,19 @@ impl Link {
             |_| (0..8).take_while(|_| lost_per_mille > 0 && random.below(1_000) < lost_per_mille).count();
         let losses = (0..=bytes / PACKET_BYTES).map(losses_of_packet).max().unwrap_or(0);
         (sent_at - now) + delay + (MIN_RETRANSMIT + 2 * delay) * ((1_u32 << losses) - 1)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn the_queue_of_a_slow_link_does_not_outlast_its_fault() {
+        let (mut link, mut random) = (Link::default(), Random::new(0));
+        link.reshape(Shape { nanos_per_byte: 80_000, ..Shape::default() });
+        assert!(link.transit(200_000, &mut random) > Duration::from_secs(16));
+        assert!(link.reshape(Shape::default()));
+        assert!(link.transit(200_000, &mut random) <= 2 * MIN_TRANSIT);
     }
 }

@@ -97,6 +97,13 @@ impl Pipe {
         self.wake_reader();
     }
 
+    /// Lets the chunks that are on their way arrive by `latest`.
+    pub(super) fn deliver_by(&mut self, latest: Instant) {
+        let times = self.chunks.iter_mut().map(|chunk| &mut chunk.at).chain([&mut self.last_at]);
+        times.flatten().for_each(|at| *at = latest.min(*at));
+        self.wake_reader();
+    }
+
     /// Passes the bytes that have arrived by `now` to `take`, which returns how many it consumed.
     pub(super) fn read(&mut self, now: Instant, mut take: impl FnMut(&[u8]) -> usize) -> io::Result<Next> {
         if self.reset {

@@ -134,6 +134,8 @@ struct Inherited {
     waits: bool,
     /// An upstream `if` or `when: any_succeeded` has skipped the node.
     bypassed: bool,
+    /// A dependency has succeeded after a halt, which counts only once the retry has lifted the halt.
+    follows_late_success: bool,
 }
 
 struct Planner<'a> {
@@ -160,7 +162,8 @@ impl<'a> Planner<'a> {
             let is_corrected = obeys_guards && record.is_corrected(node);
             own.waits |= is_corrected || starts.guards.contains(&node);
             let (all, touched) = (discards.is_some(), starts.touched.get(&node));
-            let bypassed = own.bypassed || record.is_declined(node) || (!all && record.lacks_success(node));
+            let lacks_success = !all && !own.follows_late_success && record.lacks_success(node);
+            let bypassed = own.bypassed || record.is_declined(node) || lacks_success;
             let is_held = obeys_guards && !all && has_result && (own.waits || bypassed);
             // Treat a node that its `when` or an `if` has skipped as done: evaluating that again is no reason to rerun
             // downstream handlers.
@@ -175,6 +178,9 @@ impl<'a> Planner<'a> {
                 && record.gates.get(node.0 as usize).is_some_and(|gate| !gate.failures.is_empty());
             let may_run_now = !has_result && starts.guards.contains(&node);
             let reruns = all || is_corrected || may_run_now || own.follows_rerun || !is_complete || passed_failure;
+            let is_success = |one: &Instance| one.state == InstanceState::Succeeded;
+            let is_halted = !bypassed && record.halt(node).is_some();
+            let has_late_success = is_halted && record.distinct_instances(node).any(is_success);
             for successor in shape.successors(node) {
                 let next = &mut inherited[row(successor.node)];
                 next.requested |= requested.is_some() || touched.is_some();
@@ -185,6 +191,7 @@ impl<'a> Planner<'a> {
                 next.waits |= all || is_held || !awaited.map_or(is_complete, is_done);
                 let is_filtered = obeys_guards && awaited.is_some_and(|one| one.stage == Stage::Filtered);
                 next.bypassed |= (bypassed || is_filtered) && !successor.conditional;
+                next.follows_late_success |= has_late_success && awaited.is_none_or(is_success);
             }
             let partly = touched.cloned().map_or(Scope::Unsucceeded, Scope::UnsucceededAnd);
             let scope = if all { Scope::All } else { partly };

@@ -45,6 +45,20 @@ fn it_is_skipped_after_a_failure_although_another_dependency_succeeded() {
 }
 
 #[test]
+fn after_a_success_that_followed_a_halt_a_retry_runs_it_and_then_the_clean_up_again() {
+    let branch = "pay: {tool: pay}, ship: {tool: work, when: any_succeeded, after: pay},
+        clean: {tool: work, when: always, after: ship}";
+    for (nodes, prefix) in [(branch.to_owned(), ""), (format!("s: {{graph: {{nodes: {{{branch}}}}}}}"), "s.")] {
+        specify(&format!("on_failure: fail_graph, nodes: {{other: {{tool: work}}, {nodes}}}"), |p| {
+            let [pay, ship, clean] = ["pay", "ship", "clean"].map(|name| format!("{prefix}{name}"));
+            p.fail("other").succeed(&pay, "0").succeed(&clean, "0");
+            assert_eq!(p.retry(None).succeed("other", "0").running(), [ship.as_str()]);
+            assert_eq!(p.succeed(&ship, "0").running(), [clean]);
+        });
+    }
+}
+
+#[test]
 fn a_rejected_optional_approval_and_a_filtered_item_are_no_successes() {
     let graph = "nodes: {go: {approval: {prompt: x}, optional: true}, each: {tool: work, for_each: [1, 2], if: item > 1},
         a: {tool: work, when: any_succeeded, after: [go, 'each[0]']}, b: {tool: work, when: any_succeeded, after: each}}";

@@ -4,6 +4,7 @@ mod adapter;
 mod directory;
 mod injected;
 mod memory;
+pub(crate) mod retry;
 pub(crate) mod s3;
 
 use std::fmt;
@@ -30,7 +31,7 @@ const MIN_WRITE_BYTES_PER_SECOND: u64 = 1 << 20;
 
 /// A flat map from keys to objects. Keys are relative to the store's URL, without a leading or trailing `/`.
 ///
-/// Each call tries once, and bounds its own waits.
+/// Each call bounds its own waits. The store repeats one that fails with a transient error.
 pub trait Backend: Send + Sync + 'static {
     /// Creates or replaces an object atomically.
     fn put<'a>(&'a self, key: &'a str, bytes: Bytes) -> BoxFuture<'a, Result<(), BackendError>>;
@@ -68,12 +69,36 @@ pub struct Children {
 /// Why a request failed, as one short line.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]
-pub struct BackendError(String);
+pub struct BackendError(String, pub(crate) ErrorKind);
+
+/// What can be done about a failed request.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum ErrorKind {
+    /// The same request is likely to succeed in a moment, as after a 503 or a cut connection.
+    Transient,
+    /// The store does not respond, or transient errors have not stopped.
+    Outage,
+    /// The server does not accept this form of the request.
+    Unsupported,
+    Other,
+}
 
 impl BackendError {
     /// Keeps the beginning of `cause`, without control characters.
     pub fn new(cause: impl fmt::Display) -> Self {
-        Self(cause.to_string().chars().take(MAX_CAUSE_CHARS).map(|c| if c.is_control() { ' ' } else { c }).collect())
+        let text =
+            cause.to_string().chars().take(MAX_CAUSE_CHARS).map(|c| if c.is_control() { ' ' } else { c }).collect();
+        Self(text, ErrorKind::Other)
+    }
+
+    /// An error after which the store sends the request again.
+    #[doc(hidden)]
+    pub fn transient(cause: impl fmt::Display) -> Self {
+        Self::new(cause).with_kind(ErrorKind::Transient)
+    }
+
+    pub(crate) fn with_kind(self, kind: ErrorKind) -> Self {
+        Self(self.0, kind)
     }
 }
 

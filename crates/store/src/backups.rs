@@ -12,7 +12,7 @@ use crate::{BackendError, Store, StoreError, Usage, keys};
 const BACKUP: &str = ".backup.gz";
 const RECEIPT: &str = ".json";
 
-/// The most that S3 accepts in one request.
+/// A backup is held in memory while it is written or read.
 const MAX_BACKUP_BYTES: u64 = 5 << 30;
 
 /// A backup is read in parts of this size, so that the size and time limits of a request do not apply to all of it.
@@ -133,9 +133,11 @@ impl Store {
     /// Reads a backup under any key, or a range of it.
     pub async fn read_backup(&self, key: &str, range: Option<Range<u64>>) -> Result<Option<Bytes>, StoreError> {
         let Range { start, end } = range.clone().unwrap_or(0..u64::MAX);
-        let (mut rest, mut all) = (range, Vec::new());
+        let (mut rest, mut all, patient) = (range, Vec::new(), self.patient());
         loop {
-            let Some(part) = self.get(key, rest, PART_BYTES).await? else { return Ok(None) };
+            // A wrong address fails at once. Later on, a failure would waste what has been read.
+            let store = if start == 0 && all.is_empty() { self } else { &patient };
+            let Some(part) = store.get(key, rest, PART_BYTES).await? else { return Ok(None) };
             let length = all.len() + part.len();
             self.check_backup_size("read from", length)?;
             let next = start.saturating_add(length as u64);

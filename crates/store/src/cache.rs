@@ -4,25 +4,27 @@
 //! to read or write only makes a cache miss.
 
 mod directory;
+mod listings;
 
 use std::collections::BTreeMap;
 use std::fmt;
 use std::io::{Read as _, Write as _};
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex, Weak};
+use std::sync::{Arc, Mutex, MutexGuard, Weak};
 use std::time::{Duration, SystemTime};
 
 use antfarm_env::Env;
 use antfarm_files::bundle_digest;
-use antfarm_model::ContentDigest;
+use antfarm_model::{ContentDigest, Outputs};
 use bytes::Bytes;
 use tokio::sync::OwnedMutexGuard;
 
-use crate::listing::digest;
+use crate::listing::{Contents, digest};
 use crate::lock;
 use crate::pool::{Pool, Pooled};
 use directory::Directory;
 pub use directory::Space;
+use listings::Listings;
 
 /// A cheap handle to a cache that evicts the least recently used file.
 #[derive(Clone)]
@@ -30,6 +32,9 @@ pub struct Cache(Arc<Shared>);
 
 struct Shared {
     directory: Mutex<Directory>,
+    limits: Space,
+    listings: Mutex<Listings>,
+    decoding: tokio::sync::Mutex<()>,
     /// The locks of the slots that are held or awaited.
     slots: Mutex<BTreeMap<Name, Weak<tokio::sync::Mutex<()>>>>,
     env: Env,
@@ -55,7 +60,8 @@ impl Cache {
     /// most `max_bytes`, and fewer if the file system is nearly full.
     pub fn new(dir: PathBuf, max_bytes: u64, max_files: u64, env: Env) -> Self {
         let limits = Space { bytes: max_bytes, files: max_files };
-        Self(Arc::new(Shared { directory: Mutex::new(Directory::new(dir, limits)), slots: Mutex::default(), env }))
+        let (directory, (listings, decoding, slots)) = (Mutex::new(Directory::new(dir, limits)), Default::default());
+        Self(Arc::new(Shared { directory, limits, listings, decoding, slots, env }))
     }
 
     /// The verified archive of a bundle, if it is cached.
@@ -81,6 +87,29 @@ impl Cache {
     pub(crate) async fn prepare(&self, inputs: Space, blocks: BTreeMap<Name, u64>) -> bool {
         let shared = Arc::clone(&self.0);
         self.0.env.blocking(move || lock(&shared.directory).prepare(inputs, &blocks)).await
+    }
+
+    /// Whether the cache's limits allow this much.
+    pub(crate) fn may_hold(&self, space: Space) -> bool {
+        space.is_within(self.0.limits)
+    }
+
+    /// Returns a decoded listing. If it is long and has to be read, returns the turn to do that instead, so that the
+    /// items of a `for_each` do not all decode it at once.
+    pub(crate) async fn decoded(
+        &self,
+        outputs: &Outputs,
+    ) -> Result<Arc<Contents>, Option<tokio::sync::MutexGuard<'_, ()>>> {
+        let found = self.listings().find(outputs);
+        if found.is_some() || (outputs.files as usize) < listings::MIN_ENTRIES {
+            return found.ok_or(None);
+        }
+        let turn = self.0.decoding.lock().await;
+        self.listings().find(outputs).ok_or(Some(turn))
+    }
+
+    pub(crate) fn listings(&self) -> MutexGuard<'_, Listings> {
+        lock(&self.0.listings)
     }
 
     pub(crate) async fn slot(&self, name: Name) -> Slot {

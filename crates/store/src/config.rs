@@ -4,6 +4,9 @@ use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 
+use crate::backend::s3::credentials::variables_in_use;
+use crate::backend::s3::process_variables;
+
 /// Where the store is, and how to reach it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -23,6 +26,15 @@ pub struct StoreConfig {
     /// A PEM file with CA certificates to trust in addition to the system's.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ca: Option<PathBuf>,
+    /// Whether the bucket's name is part of the host name, and not of the path.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub virtual_hosted: Option<bool>,
+    /// The KMS key with which the server encrypts new objects.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub kms_key_id: Option<String>,
+    /// The URL of an HTTP proxy.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub proxy: Option<String>,
 }
 
 /// An invalid `[store]` section. The message omits the value, which may contain a password.
@@ -74,12 +86,35 @@ pub(crate) enum Location<'a> {
 impl StoreConfig {
     /// A section with only `url`.
     pub fn new(url: impl Into<String>) -> Self {
-        Self { url: url.into(), endpoint: None, region: None, credentials_file: None, ca: None }
+        let (endpoint, region, credentials_file, ca, virtual_hosted, kms_key_id, proxy) = Default::default();
+        Self { url: url.into(), endpoint, region, credentials_file, ca, virtual_hosted, kms_key_id, proxy }
     }
 
     /// Checks the section without any I/O.
     pub fn check(&self) -> Result<(), ConfigError> {
         self.location().map(drop)
+    }
+
+    /// Like [`Self::check`], but also checks the keys for which [`ConfigError`], which is released, has no variant.
+    #[doc(hidden)]
+    pub fn error_in(&self, section: &str) -> Option<String> {
+        let is_proxy = |url: &str| url.starts_with("http://") && endpoint_host(url).is_some();
+        let is_key = |id: &str| !id.is_empty() && id.bytes().all(|byte| byte.is_ascii_graphic());
+        if let Err(error) = self.check() {
+            Some(error.in_section(section))
+        } else if !self.proxy.as_deref().is_none_or(is_proxy) {
+            Some(format!("{section}.proxy must be http://HOST[:PORT], without a user name"))
+        } else if !self.kms_key_id.as_deref().is_none_or(is_key) {
+            Some(format!("{section}.kms_key_id must be a key's id, ARN or alias, without spaces"))
+        } else {
+            None
+        }
+    }
+
+    /// The variables of this process from which the store gets its credentials.
+    #[doc(hidden)]
+    pub fn credential_variables(&self) -> Vec<&'static str> {
+        if self.is_s3() { variables_in_use(self.credentials_file.as_deref(), &process_variables()) } else { Vec::new() }
     }
 
     /// Resolves relative paths against `dir`.
@@ -126,6 +161,9 @@ impl StoreConfig {
             ("region", self.region.is_some()),
             ("credentials_file", self.credentials_file.is_some()),
             ("ca", self.ca.is_some()),
+            ("virtual_hosted", self.virtual_hosted.is_some()),
+            ("kms_key_id", self.kms_key_id.is_some()),
+            ("proxy", self.proxy.is_some()),
         ];
         match keys.into_iter().find(|(_, is_set)| *is_set) {
             Some((key, _)) => Err(ConfigError::OnlyForS3(key)),

@@ -11,19 +11,23 @@ use std::sync::Arc;
 use antfarm_files::{PlaceError, UnsafeEntry};
 use antfarm_model::{ContentDigest, FilePath, Outputs};
 use bytes::Bytes;
-use futures_util::future::{BoxFuture, try_join};
-use futures_util::{StreamExt as _, TryStreamExt as _, stream};
+use futures_util::future::{BoxFuture, join, try_join};
+use futures_util::{FutureExt as _, StreamExt as _, TryStreamExt as _, stream};
 use tokio::sync::{OwnedSemaphorePermit, mpsc};
+use tokio::task::unconstrained;
 
 use crate::cache::Name;
-use crate::listing::Contents;
+use crate::listing::{Contents, digest};
 use crate::transfer::{Buffer, Interruption, Retries};
-use crate::{Cache, Progress, ReadError, Store, keys};
+use crate::{Cache, Progress, ReadError, Space, Store, keys};
 use plan::{MAX_INPUT_ENTRIES, Plan, Planner};
 use writer::Writer;
 
 /// The number of objects that one download fetches at a time. For full blocks, the store's memory allows fewer.
 const CONCURRENT_OBJECTS: usize = 16;
+
+/// The largest outputs that are fetched beside their listing.
+const MAX_PREFETCH_BYTES: u64 = 1 << 20;
 
 /// An estimate of the memory that a listing takes per file while it is decoded.
 const LISTED_FILE_BYTES: u64 = 400;
@@ -160,14 +164,26 @@ impl Download<'_> {
     /// Adds the remaining sources to the plan.
     async fn read_listings(self, planner: &mut Planner) -> Pass {
         let read = |index: usize| async move {
-            let (source, outputs) = (&self.sources[index], self.sources[index].outputs);
+            let (source, outputs) = (self.sources[index].clone(), self.sources[index].outputs);
+            let decoded = if source.path.is_some() { self.cache.decoded(&outputs).await } else { Err(None) };
+            let _turn = match decoded {
+                Ok(contents) => {
+                    let select = move || plan::select(index, &source, &contents);
+                    return self.store.env.blocking(select).await.map_err(Interruption::Failure);
+                }
+                Err(turn) => turn,
+            };
             let share = self.store.memory.reserve(u64::from(outputs.files) * LISTED_FILE_BYTES).await;
             let object =
                 Object { key: keys::listing(outputs.key), range: None, digest: outputs.listing, should_cache: true };
-            let (json, source) = (self.fetch(source, object, share).await?, source.clone());
-            let select = move || match Contents::decode_for(&outputs, &json) {
-                Some(contents) => plan::select(index, &source, &contents),
-                None => Err(DownloadError::Corrupt { producer: source.producer }),
+            let (json, cache) = (self.fetch(&source, object, share).await?, self.cache.clone());
+            let select = move || {
+                let corrupt = || DownloadError::Corrupt { producer: source.producer.clone() };
+                let contents = Arc::new(Contents::decode_for(&outputs, &json).ok_or_else(corrupt)?);
+                if source.path.is_some() {
+                    cache.listings().insert(outputs, &contents);
+                }
+                plan::select(index, &source, &contents)
             };
             self.store.env.blocking(select).await.map_err(Interruption::Failure)
         };
@@ -187,7 +203,8 @@ impl Download<'_> {
         let fetch = |(index, share): (usize, OwnedSemaphorePermit)| {
             let (step, source) = (&plan.steps[index], &self.sources[plan.steps[index].source]);
             let key = keys::block(source.outputs.key, step.block);
-            self.fetch(source, Object { key, range: Some(0..step.length), digest: step.digest, should_cache }, share)
+            let range = Some(step.start..step.start + step.length);
+            self.fetch(source, Object { key, range, digest: step.digest, should_cache }, share)
         };
         let steps = stream::iter(*written..plan.steps.len());
         let mut blocks = steps.then(reserve).map(fetch).buffered(CONCURRENT_OBJECTS).boxed();
@@ -216,7 +233,7 @@ impl Download<'_> {
     async fn fetch(self, source: &Source, object: Object, share: OwnedSemaphorePermit) -> Pass<Bytes> {
         let name = Name::Object(object.digest);
         // A listing could pair a valid digest with the wrong length.
-        let length = object.range.as_ref().map(|range| range.end);
+        let length = object.range.as_ref().map(|range| range.end - range.start);
         let has_length = move |bytes: &[u8]| length.is_none_or(|length| bytes.len() as u64 == length);
         let (slot, pool) = (self.cache.slot(name).await, self.store.pool.clone());
         let (slot, cached) = self.store.env.blocking(move || slot.read(&pool)).await;
@@ -227,8 +244,11 @@ impl Download<'_> {
         let corrupt = || Interruption::Failure(DownloadError::Corrupt { producer: producer() });
         let mut slot = Some(slot).filter(|_| object.should_cache);
         // Damage in transit must not fail the node, so a mismatch counts only when it repeats.
-        for _ in 0..2 {
-            let bytes = match self.store.read_object(source.outputs.key, &object.key, object.range.clone()).await {
+        for is_first in [true, false] {
+            let read = self.store.read_object(source.outputs.key, &object.key, object.range.clone());
+            let is_listing = object.range.is_none();
+            let read = if is_listing && is_first { join(read, self.prefetch(source)).await.0 } else { read.await };
+            let bytes = match read {
                 Ok(bytes) => bytes,
                 Err(ReadError::Store(error)) => return Err(Interruption::Outage(error)),
                 Err(ReadError::Gone) => {
@@ -250,5 +270,24 @@ impl Download<'_> {
             }
         }
         Err(corrupt())
+    }
+
+    /// Caches the only block of small outputs while their listing is read, which saves a round trip. The block is cached
+    /// under the digest that it has, so a damaged one is never used. The listing's share of the memory covers it.
+    async fn prefetch(self, Source { outputs, path, .. }: &Source) {
+        let (count, bytes) = (self.sources.len(), outputs.bytes);
+        let space = Space { bytes: 2 * MAX_PREFETCH_BYTES * count as u64, files: 2 * count as u64 };
+        // A selected file of larger outputs may be read as a range.
+        let most = if path.is_some() && outputs.files > 1 { plan::MIN_SAVED_BYTES } else { MAX_PREFETCH_BYTES };
+        if !(1..=most).contains(&bytes) || count > CONCURRENT_OBJECTS || !self.cache.may_hold(space) {
+            return;
+        }
+        // The block's own read reports an error.
+        let Ok(Some(block)) = self.store.get(&keys::block(outputs.key, 0), Some(0..bytes), bytes).await else { return };
+        let (digest, block) = self.store.env.blocking(move || (digest(&block), block)).await;
+        // The caller holds the slot of the listing, so waiting for another one could deadlock.
+        if let Some(slot) = unconstrained(self.cache.slot(Name::Object(digest))).now_or_never() {
+            self.store.env.blocking(move || slot.write(&block)).await;
+        }
     }
 }

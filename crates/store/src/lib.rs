@@ -18,6 +18,7 @@ mod listing;
 mod log;
 mod pool;
 mod read;
+mod requests;
 mod seal;
 mod store;
 #[cfg(test)]
@@ -38,6 +39,8 @@ pub use error::{ReadError, StoreError};
 pub use heartbeat::Heartbeat;
 pub use listing::{ListedFile, Listing};
 pub use log::{Log, Slice, StoredLog};
+#[doc(hidden)]
+pub use requests::Operation;
 pub use store::{Store, Usage};
 pub use transfer::{Progress, ProgressSnapshot};
 pub use upload::UploadError;

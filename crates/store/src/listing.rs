@@ -72,6 +72,18 @@ impl Listing {
         self.entries.last().map_or(0, |last| last.span().end)
     }
 
+    /// The entry at `path` and those below it, or all. Finding them takes logarithmic time.
+    pub(crate) fn at_or_below(&self, path: Option<&FilePath>) -> impl Iterator<Item = &ListedFile> {
+        let position = |text: &str| self.entries.partition_point(|file| file.entry.path.as_str() < text);
+        // Names such as `a.txt` lie between `a` and `a/b`, and `0` is the character after `/`.
+        let ranges = path.map_or([0..0, 0..self.entries.len()], |path| {
+            let at = position(path.as_str());
+            let is_listed = self.entries.get(at).is_some_and(|file| file.entry.path == *path);
+            [at..at + usize::from(is_listed), position(&format!("{path}/"))..position(&format!("{path}0"))]
+        });
+        ranges.into_iter().flat_map(|range| &self.entries[range])
+    }
+
     pub(crate) fn files(&self) -> u32 {
         let files = self.entries.iter().filter(|file| matches!(file.entry.kind, EntryKind::File { .. }));
         u32::try_from(files.count()).unwrap_or(u32::MAX)

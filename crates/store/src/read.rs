@@ -1,4 +1,4 @@
-//! Reads committed outputs as verified streams, without a cache or retries.
+//! Reads committed outputs as verified streams, without a cache.
 
 use std::future::ready;
 use std::ops::Range;
@@ -7,6 +7,7 @@ use std::sync::Arc;
 use antfarm_model::{Namespace, ObjectKey, Outputs};
 use bytes::Bytes;
 use futures_util::StreamExt as _;
+use futures_util::future::join;
 use futures_util::stream::{self, BoxStream};
 
 use crate::listing::{BLOCK_BYTES, Contents, MAX_LISTING_BYTES, digest, overlap};
@@ -18,7 +19,36 @@ const CHUNK_BYTES: u64 = BLOCK_BYTES / 4;
 /// The number of chunks that a stream fetches at a time.
 const CONCURRENT_CHUNKS: usize = 3;
 
+/// The longest listing that counts as short.
+const SHORT_LISTING_BYTES: u64 = 32 << 10;
+
+/// The listing of more files is unlikely to be short.
+const SHORT_LISTING_FILES: u32 = 128;
+
 impl Store {
+    /// Reads a listing if it is short, with so little memory that a caller can read many at once. `None` if it is long,
+    /// or if anything is wrong, which [`Self::listing`] then names.
+    #[doc(hidden)]
+    pub async fn short_listing(&self, outputs: &Outputs) -> Option<Listing> {
+        (outputs.files <= SHORT_LISTING_FILES).then_some(())?;
+        let json = self.get(&keys::listing(outputs.key), None, SHORT_LISTING_BYTES).await.ok()??;
+        Some((digest(&json) == outputs.listing).then(|| Contents::decode_for(outputs, &json))??.listing)
+    }
+
+    /// Reads a [short listing](Self::short_listing) and all its verified content in one round trip. The outputs must
+    /// fit one block.
+    #[doc(hidden)]
+    pub async fn read_small(&self, outputs: &Outputs) -> Option<(Arc<Listing>, Bytes)> {
+        (outputs.files <= SHORT_LISTING_FILES && outputs.bytes <= BLOCK_BYTES).then_some(())?;
+        let window = 0..outputs.bytes;
+        let content =
+            async { if window.is_empty() { Ok(Bytes::new()) } else { self.read_window(outputs.key, &window).await } };
+        let (listing, content) = join(self.short_listing(outputs), content).await;
+        let mut verifier = Verifier { listing: Arc::new(listing?), next: 0, hasher: blake3::Hasher::new() };
+        let content = verifier.verify(content.ok()?, &window).ok()?;
+        Some((verifier.listing, content))
+    }
+
     /// Reads and verifies the listing of committed outputs.
     pub async fn listing(&self, outputs: &Outputs) -> Result<Listing, ReadError> {
         let (json, outputs) = (self.read_object(outputs.key, &keys::listing(outputs.key), None).await?, *outputs);

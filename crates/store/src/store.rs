@@ -1,18 +1,22 @@
 //! The handle to a store, and its requests for markers, logs, listing and deletion.
 
 use std::fmt;
-use std::ops::{AddAssign, Range};
+use std::ops::AddAssign;
 use std::sync::Arc;
 
 use antfarm_env::Env;
 use antfarm_model::{GraphNo, Namespace, ObjectKey, StoreMarker};
 use bytes::Bytes;
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
+use tokio::sync::watch;
+use tokio::time::Instant;
 
+use crate::backend::DirectoryBackend;
+use crate::backend::retry::Patience;
 use crate::backend::s3::{S3Backend, process_variables};
-use crate::backend::{DirectoryBackend, MAX_READ_BYTES};
 use crate::config::Location;
 use crate::pool::Pool;
+use crate::requests::{MAX_KEYS_PER_DELETE, Observer};
 use crate::transfer::Memory;
 use crate::{Backend, BackendError, Children, ConfigError, StoreConfig, StoreError, keys};
 
@@ -23,14 +27,15 @@ const MAX_MARKER_BYTES: u64 = 64;
 /// The number of prefixes that one count or deletion lists at a time.
 const CONCURRENT_LISTS: usize = 8;
 
-/// The most keys that S3 deletes in one request.
-const MAX_KEYS_PER_DELETE: usize = 1_000;
-
-/// A cheap handle to an object store. Its methods try once, except for transfers.
+/// A cheap handle to an object store. Its methods repeat a request after a transient error, such as a 503.
 #[derive(Clone)]
 pub struct Store {
-    backend: Arc<dyn Backend>,
-    url: Arc<str>,
+    pub(crate) backend: Arc<dyn Backend>,
+    pub(crate) url: Arc<str>,
+    pub(crate) patience: Patience,
+    pub(crate) observer: Option<Observer>,
+    /// The latest write, if it failed.
+    pub(crate) failed_write: watch::Sender<Option<(Instant, StoreError)>>,
     pub(crate) env: Env,
     pub(crate) memory: Memory,
     pub(crate) pool: Pool,
@@ -66,7 +71,9 @@ impl Store {
 
     /// Builds a store on any backend. `name` takes the place of the URL in messages.
     pub fn with_backend(backend: Arc<dyn Backend>, name: &str, env: Env) -> Self {
-        Self { backend, url: name.into(), env, memory: Memory::new(), pool: Pool::default() }
+        let (observer, failed_write, pool) = Default::default();
+        let (patience, memory) = (Patience::Quick, Memory::new());
+        Self { backend, url: name.into(), patience, observer, failed_write, env, memory, pool }
     }
 
     /// Passes all requests through the backend that `wrap` returns.
@@ -156,41 +163,8 @@ impl Store {
         self.get(&keys::log_checkpoint(key), None, MAX_LOG_BYTES).await
     }
 
-    pub(crate) async fn put(&self, key: &str, bytes: Bytes) -> Result<(), StoreError> {
-        self.backend.put(key, bytes).await.map_err(|cause| self.error("write to", cause))
-    }
-
-    /// Refuses an object that its readers, which stop after `max_bytes`, would take for a damaged one.
-    pub(crate) async fn put_at_most(&self, key: &str, bytes: Bytes, max_bytes: u64) -> Result<(), StoreError> {
-        if bytes.len() as u64 > max_bytes {
-            return Err(self.error("write to", BackendError::new(format_args!("{key} exceeds {max_bytes} bytes"))));
-        }
-        self.put(key, bytes).await
-    }
-
-    pub(crate) async fn get(
-        &self,
-        key: &str,
-        range: Option<Range<u64>>,
-        max_bytes: u64,
-    ) -> Result<Option<Bytes>, StoreError> {
-        assert!(max_bytes <= MAX_READ_BYTES as u64, "a larger object must be read in ranges");
-        self.backend.get(key, range, max_bytes).await.map_err(|cause| self.error("read from", cause))
-    }
-
-    pub(crate) async fn list(&self, prefix: &str) -> Result<Children, StoreError> {
-        self.backend.list(prefix).await.map_err(|cause| self.error("list", cause))
-    }
-
     pub(crate) fn error(&self, action: &'static str, cause: BackendError) -> StoreError {
         StoreError { action, url: Arc::clone(&self.url), cause }
-    }
-
-    pub(crate) async fn delete(&self, keys: &[String]) -> Result<(), StoreError> {
-        for batch in keys.chunks(MAX_KEYS_PER_DELETE) {
-            self.backend.delete(batch).await.map_err(|cause| self.error("delete from", cause))?;
-        }
-        Ok(())
     }
 
     async fn remove_leftovers(&self, prefix: &str) -> Result<(), StoreError> {

@@ -3,7 +3,9 @@
 mod backends;
 mod cache;
 mod config;
+mod costs;
 mod outages;
+mod retries;
 mod s3;
 mod sizes;
 mod transfers;
@@ -64,6 +66,8 @@ struct Observed {
     memory: MemoryBackend,
     faults: Mutex<Faults>,
     gets: AtomicU64,
+    got_bytes: AtomicU64,
+    /// The size of the blocks that are being written.
     put_bytes: AtomicU64,
     peak_put_bytes: AtomicU64,
 }
@@ -73,6 +77,8 @@ struct Faults {
     requests: u64,
     fail_every: Option<u64>,
     refuse_puts: bool,
+    /// The next requests fail with this error, so many times.
+    next: Option<(BackendError, u64)>,
     damage_next_get: bool,
 }
 
@@ -81,6 +87,10 @@ impl Observed {
         sleep(Duration::from_millis(1)).await;
         let mut faults = lock(&self.faults);
         faults.requests += 1;
+        if let Some((error, left @ 1..)) = &mut faults.next {
+            *left -= 1;
+            return Err(error.clone());
+        }
         let fails = faults.fail_every.is_some_and(|every| faults.requests.is_multiple_of(every));
         if fails || (is_put && faults.refuse_puts) { Err(BackendError::new("an injected fault")) } else { Ok(()) }
     }
@@ -89,7 +99,7 @@ impl Observed {
 impl Backend for Observed {
     fn put<'a>(&'a self, key: &'a str, bytes: Bytes) -> BoxFuture<'a, Result<(), BackendError>> {
         Box::pin(async move {
-            let size = bytes.len() as u64;
+            let size = if key.ends_with("listing") { 0 } else { bytes.len() as u64 };
             self.peak_put_bytes.fetch_max(self.put_bytes.fetch_add(size, Relaxed) + size, Relaxed);
             let admitted = self.request(true).await;
             self.put_bytes.fetch_sub(size, Relaxed);
@@ -108,6 +118,7 @@ impl Backend for Observed {
             self.gets.fetch_add(1, Relaxed);
             self.request(false).await?;
             let object = self.memory.get(key, range, max_bytes).await?;
+            self.got_bytes.fetch_add(object.as_ref().map_or(0, |bytes| bytes.len() as u64), Relaxed);
             let is_damaged = std::mem::take(&mut lock(&self.faults).damage_next_get);
             Ok(if is_damaged { Some("noise".into()) } else { object })
         })

@@ -1,7 +1,8 @@
-//! Stores an attempt's outputs: the blocks first, and then the listing.
+//! Stores an attempt's outputs: the blocks and the listing. Nothing refers to them until all are stored.
 
 mod reader;
 
+use std::future::ready;
 use std::io;
 use std::path::Path;
 use std::sync::{Arc, Mutex};
@@ -75,13 +76,8 @@ impl Store {
             let mut upload =
                 Upload { store: self, key, progress, reader: Arc::new(Mutex::new(reader)), total, stored: 0 };
             let mut retries = Retries::new(self, progress);
-            while retries.repeat(upload.put_blocks().await).await? {}
-
-            let (outputs, json) = self.env.blocking(move || lock(&upload.reader).finish(key)).await?;
-            let (name, json) = (keys::listing(key), Bytes::from(json));
-            let put_listing = || self.put(&name, json.clone());
-            while retries.repeat::<UploadError>(put_listing().await.map_err(Interruption::Outage)).await? {}
-            progress.advance(0);
+            while retries.repeat(upload.put_objects().await).await? {}
+            let (outputs, _) = lock(&upload.reader).finish(key)?;
             Ok(outputs)
         })
     }
@@ -93,29 +89,38 @@ struct Upload<'a> {
     progress: &'a Progress,
     reader: Arc<Mutex<Reader>>,
     total: u64,
-    /// The number of leading blocks that the store has acknowledged.
+    /// The number of leading objects that the store has acknowledged. The listing follows the last block.
     stored: u64,
 }
 
 impl Upload<'_> {
-    /// Reads the remaining blocks in order, and sends several at a time.
-    async fn put_blocks(&mut self) -> Result<(), Interruption<UploadError>> {
+    /// Reads the remaining objects in order, and sends several at a time, so a small upload takes one round trip.
+    async fn put_objects(&mut self) -> Result<(), Interruption<UploadError>> {
         let (store, key, total, reader) = (self.store, self.key, self.total, &self.reader);
+        let blocks = total.div_ceil(BLOCK_BYTES);
         let read = |number| async move {
             let (span, reader, pool) = (block_span(number, total), Arc::clone(reader), store.pool.clone());
-            let share = store.memory.reserve(span.end - span.start).await;
+            if number == blocks {
+                let listing = store.env.blocking(move || lock(&reader).finish(key)).await;
+                return listing.map(|(_, json)| (keys::listing(key), json, 0));
+            }
+            let length = span.end - span.start;
+            let share = store.memory.reserve(length).await;
             let read = move || {
                 lock(&reader).read(number, &pool).map(|bytes| Bytes::from_owner(Buffer { bytes, _share: share }))
             };
-            (number, store.env.blocking(read).await)
+            store.env.blocking(read).await.map(|block| (keys::block(key, number), block, length))
         };
-        let put = |(number, block): (u64, Result<Bytes, UploadError>)| async move {
-            let block = block.map_err(Interruption::Failure)?;
-            let length = block.len() as u64;
-            store.put(&keys::block(key, number), block).await.map(|()| length).map_err(Interruption::Outage)
+        let put = |object: Result<(String, Bytes, u64), UploadError>| async move {
+            let (name, bytes, length) = object.map_err(Interruption::Failure)?;
+            store.put(&name, bytes).await.map(|()| length).map_err(Interruption::Outage)
         };
-        let numbers = stream::iter(self.stored..total.div_ceil(BLOCK_BYTES));
-        let mut stored = numbers.then(read).map(put).buffered(CONCURRENT_BLOCKS).boxed();
+        // After a block that cannot be read, the later ones and the listing would be wrong.
+        let until_error = |has_failed: &mut bool, object: Result<_, _>| {
+            ready((!std::mem::replace(has_failed, object.is_err())).then_some(object))
+        };
+        let objects = stream::iter(self.stored..=blocks).then(read).scan(false, until_error);
+        let mut stored = objects.map(put).buffered(CONCURRENT_BLOCKS).boxed();
         while let Some(length) = stored.try_next().await? {
             self.stored += 1;
             self.progress.advance(length);

@@ -53,7 +53,8 @@ impl Archive {
     pub fn begin(&self, namespace: Namespace, now: Elapsed) -> Batch {
         let after_head = Elapsed(self.head.map_or(0, |head| head.at.0.saturating_add(1)));
         let id = BatchId { at: now.max(after_head).max(self.horizon), namespace, nonce: self.store.env.random() };
-        Batch { archive: self.clone(), id, entries: Vec::new(), size: 0, block: Vec::new(), written: Vec::new() }
+        let archive = Self { store: self.store.patient(), ..*self };
+        Batch { archive, id, entries: Vec::new(), size: 0, block: Vec::new(), written: Vec::new() }
     }
 
     /// Reads an extent, and decodes it on a blocking thread.

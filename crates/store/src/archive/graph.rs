@@ -5,11 +5,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::iter::once;
-use std::time::Duration;
 
 use antfarm_model::{Fence, ForagerNo, GraphNo, Name, Namespace, NodeNo, ObjectKey};
 use bytes::Bytes;
-use futures_util::{StreamExt as _, stream};
+use futures_util::{StreamExt as _, TryFutureExt as _, stream};
 use serde::{Deserialize, Serialize};
 
 use super::{Archive, ArchiveError, Batch, Extent};
@@ -24,9 +23,6 @@ const MAX_UNVERIFIED_BYTES: usize = 4 << 20;
 
 /// Maximum number of logs, of up to 1 MiB each, that a batch reads at once.
 const CONCURRENT_LOGS: usize = 32;
-
-/// The delays before a log is requested again, so that one failed request does not repeat a copy of many logs.
-const LOG_RETRIES: [Duration; 2] = [Duration::from_millis(100), Duration::from_secs(1)];
 
 /// What the archive holds of a graph besides its snapshot records.
 #[derive(Debug, Serialize, Deserialize)]
@@ -205,13 +201,16 @@ impl Batch {
         source: &Store,
         graphs: Vec<(Namespace, GraphNo)>,
     ) -> Result<BTreeMap<GraphNo, Vec<ArchivedLog>>, StoreError> {
+        let source = &source.patient();
         let mut lists =
             stream::iter(graphs).map(|(at, graph)| source.logged_attempts(at, graph)).buffered(CONCURRENT_LOGS);
         let mut attempts = Vec::new();
         while let Some(listed) = lists.next().await {
             attempts.extend(listed?);
         }
-        let mut logs = stream::iter(attempts).map(|key| source.read_log_with_retries(key)).buffered(CONCURRENT_LOGS);
+        let mut logs = stream::iter(attempts)
+            .map(|key| source.read_log(key).map_ok(move |log| (key, log)))
+            .buffered(CONCURRENT_LOGS);
         let mut copied = BTreeMap::<_, Vec<_>>::new();
         while let Some(found) = logs.next().await {
             let (key, Some(StoredLog { log, is_final })) = found? else { continue };
@@ -236,15 +235,5 @@ impl Store {
             .iter()
             .filter_map(|(name, _)| keys::parse_attempt(namespace, graph, name.split('.').next()?))
             .collect())
-    }
-
-    async fn read_log_with_retries(&self, key: ObjectKey) -> Result<(ObjectKey, Option<StoredLog>), StoreError> {
-        for delay in LOG_RETRIES {
-            if let Ok(found) = self.read_log(key).await {
-                return Ok((key, found));
-            }
-            tokio::time::sleep(delay).await;
-        }
-        Ok((key, self.read_log(key).await?))
     }
 }

@@ -5,11 +5,10 @@ use std::ops::Range;
 
 use bytes::Bytes;
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
-use object_store::client::HttpError;
 use object_store::path::Path;
-use object_store::{Error, GetOptions, GetResult, GetResultPayload, ObjectStore, ObjectStoreExt as _};
+use object_store::{Error, GetOptions, GetResult, GetResultPayload, ListResult, ObjectStore, ObjectStoreExt as _};
 
-use super::{BackendError, Children};
+use super::{BackendError, Children, ErrorKind};
 use crate::pool::Pool;
 
 pub(super) async fn put(objects: &dyn ObjectStore, key: &str, bytes: Bytes) -> Result<(), BackendError> {
@@ -50,7 +49,9 @@ async fn read(
     match objects.get_opts(path, GetOptions { range: Some(range.into()), ..GetOptions::default() }).await {
         Ok(part) => collect(part, pool).await,
         // A range that starts past the end has no error variant of its own.
-        Err(error @ Error::Generic { .. }) if !causes(&error).any(<dyn StdError>::is::<HttpError>) => {
+        Err(error @ Error::Generic { .. })
+            if matches!(describe(&error).1, ErrorKind::Other | ErrorKind::Unsupported) =>
+        {
             if objects.head(path).await?.size <= start { Ok(Bytes::new()) } else { Err(error) }
         }
         Err(error) => Err(error),
@@ -69,12 +70,16 @@ async fn collect(result: GetResult, pool: &Pool) -> Result<Bytes, Error> {
 pub(super) async fn list(objects: &dyn ObjectStore, prefix: &str) -> Result<Children, BackendError> {
     let prefix = path(prefix)?;
     let listed = objects.list_with_delimiter(Some(&prefix)).await.map_err(|error| describe(&error))?;
+    Ok(children(&prefix, &listed))
+}
+
+pub(super) fn children(prefix: &Path, listed: &ListResult) -> Children {
     // Some servers list a directory as an object inside itself.
-    let name = |path: &Path| path.filename().filter(|_| *path != prefix).map(str::to_owned);
-    Ok(Children {
+    let name = |path: &Path| path.filename().filter(|_| path != prefix).map(str::to_owned);
+    Children {
         objects: listed.objects.iter().filter_map(|object| Some((name(&object.location)?, object.size))).collect(),
         prefixes: listed.common_prefixes.iter().filter_map(name).collect(),
-    })
+    }
 }
 
 pub(super) async fn delete(objects: &dyn ObjectStore, keys: &[String]) -> Result<(), BackendError> {
@@ -90,7 +95,7 @@ pub(super) async fn delete(objects: &dyn ObjectStore, keys: &[String]) -> Result
     Ok(())
 }
 
-fn path(key: &str) -> Result<Path, BackendError> {
+pub(super) fn path(key: &str) -> Result<Path, BackendError> {
     Path::parse(key).map_err(BackendError::new)
 }
 
@@ -102,12 +107,23 @@ fn is_absent(error: &Error) -> bool {
 /// The innermost cause. Of a response, only the status and the error code are kept, because S3 repeats the request's
 /// headers in some bodies, including the session token.
 pub(super) fn describe(error: &Error) -> BackendError {
-    let text = causes(error).last().map(ToString::to_string).unwrap_or_default();
+    let cause = causes(error).last();
+    if let Some(own) = cause.and_then(|cause| cause.downcast_ref::<BackendError>()) {
+        return own.clone();
+    }
+    let text = cause.map(ToString::to_string).unwrap_or_default();
     let Some(response) = text.strip_prefix("Server returned ") else { return BackendError::new(text) };
     let status = response.strip_prefix("non-2xx status code: ").and_then(|rest| rest.split(':').next());
     let code = response.split_once("<Code>").and_then(|(_, rest)| rest.split('<').next());
+    let kind = match (status.and_then(|status| status.get(..3)), code) {
+        // S3 can also report an internal error in the body of a 200.
+        (None | Some("408" | "429" | "500" | "502" | "503" | "504"), _)
+        | (_, Some("RequestTimeout" | "IncompleteBody" | "OperationAborted")) => ErrorKind::Transient,
+        (Some("400" | "405" | "501"), _) => ErrorKind::Unsupported,
+        (Some(_), _) => ErrorKind::Other,
+    };
     let code = code.map(|code| format!(" ({code})")).unwrap_or_default();
-    BackendError::new(format_args!("the server returned {}{code}", status.unwrap_or("an error")))
+    BackendError::new(format_args!("the server returned {}{code}", status.unwrap_or("an error"))).with_kind(kind)
 }
 
 fn causes(error: &Error) -> impl Iterator<Item = &(dyn StdError + 'static)> {

@@ -1,12 +1,13 @@
 //! A store in a directory, which several machines and users may share.
 
+use std::collections::BTreeSet;
 use std::fs::{self, File, Permissions};
 use std::io::{self, ErrorKind};
 use std::ops::Range;
-use std::os::unix::fs::PermissionsExt as _;
+use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _};
 use std::path::Path;
-use std::sync::Arc;
-use std::time::Duration;
+use std::sync::{Arc, Mutex};
+use std::time::{Duration, SystemTime};
 
 use antfarm_env::Env;
 use antfarm_model::Namespace;
@@ -17,8 +18,8 @@ use tokio::sync::Semaphore;
 use tokio::time::timeout;
 
 use super::{Backend, BackendError, Children, adapter, write_allowance};
-use crate::keys;
 use crate::pool::Pool;
+use crate::{keys, lock};
 
 /// A call into a hung file system keeps its thread even after a timeout, so their number is bounded.
 const MAX_REQUESTS: usize = 32;
@@ -29,6 +30,9 @@ const MEMORY_PER_REQUEST: u64 = 64 << 20;
 const MIN_REQUESTS: usize = 4;
 
 const REQUEST_TIMEOUT: Duration = Duration::from_mins(2);
+
+/// The number of directories that are remembered as durable.
+const MAX_DURABLE: usize = 4_096;
 
 /// The bits that a new directory inherits from the root. The sticky bit would stop a queen from deleting a forager's files.
 const DIRECTORY_BITS: u32 = 0o2777;
@@ -50,12 +54,16 @@ pub(crate) struct DirectoryBackend {
     root: Arc<Path>,
     env: Env,
     requests: Arc<Semaphore>,
+    durable: Arc<Durable>,
 }
+
+/// The directories whose own entries this process has synced, by device, inode and time of creation.
+type Durable = Mutex<BTreeSet<(u64, u64, SystemTime)>>;
 
 impl DirectoryBackend {
     pub(crate) fn new(root: &Path, env: Env) -> Self {
         let requests = directory_requests(env.memory_limit());
-        Self { root: root.into(), env, requests: Arc::new(Semaphore::new(requests)) }
+        Self { root: root.into(), env, requests: Arc::new(Semaphore::new(requests)), durable: Arc::default() }
     }
 
     /// Runs a request as a task of its own, which keeps its permit until the file system returns.
@@ -93,17 +101,17 @@ impl DirectoryBackend {
     }
 
     async fn write(self, key: String, bytes: Bytes) -> Result<(), BackendError> {
-        let path = key.clone();
+        let (path, durable, again) = (key.clone(), Arc::clone(&self.durable), Arc::clone(&self.durable));
         let prepared = self.blocking(move |root| {
             check_in_use(root, &path)?;
-            create_parents(root, &path)?;
+            create_parents(root, &path, &durable)?;
             Ok(LocalFileSystem::new_with_prefix(root))
         });
         let files = prepared.await?.map_err(|error| adapter::describe(&error))?;
         adapter::put(&files.with_fsync(keys::must_be_durable(&key)), &key, bytes).await?;
         self.blocking(move |root| {
             // If a deletion removed the parents in between, `put` has created them with the umask.
-            create_parents(root, &key)?;
+            create_parents(root, &key, &again)?;
             set_mode(&root.join(key), mode(root)? & FILE_BITS)
         })
         .await
@@ -157,6 +165,10 @@ impl Backend for DirectoryBackend {
 
 /// Lets only a marker be the first object, so that the mount point of an unmounted share never swallows an upload.
 fn check_in_use(root: &Path, key: &str) -> io::Result<()> {
+    // Its directories get the owner's permissions on each write, which would undo a `chmod -R a-w`.
+    if mode(root).is_ok_and(|mode| mode & 0o222 == 0) {
+        return Err(io::Error::other("the directory is read-only"));
+    }
     if keys::is_marker(key) {
         return fs::create_dir_all(root);
     }
@@ -169,7 +181,7 @@ fn check_in_use(root: &Path, key: &str) -> io::Result<()> {
 }
 
 /// Creates an object's directories with the root's permissions, whatever the umask is.
-fn create_parents(root: &Path, key: &str) -> io::Result<()> {
+fn create_parents(root: &Path, key: &str, durable: &Durable) -> io::Result<()> {
     let bits = mode(root)? & DIRECTORY_BITS | 0o700;
     // Modes are set from the top down, so the last directory shows whether all are ready.
     let is_ready = |last: &Path| mode(last).is_ok_and(|found| found == bits);
@@ -186,10 +198,26 @@ fn create_parents(root: &Path, key: &str) -> io::Result<()> {
         }
         // A log's upload may have created the directory, so its existence does not show that it is durable.
         if keys::must_be_durable(key) {
-            File::open(&parent)?.sync_all()?;
+            sync_entry(&parent, &directory, durable)?;
         }
         parent = directory;
     }
+    Ok(())
+}
+
+/// Makes a directory's entry in its parent durable. The time of creation tells it from a later one with the same inode.
+fn sync_entry(parent: &Path, directory: &Path, durable: &Durable) -> io::Result<()> {
+    let found = fs::metadata(directory)?;
+    let identity = found.created().ok().map(|created| (found.dev(), found.ino(), created));
+    if identity.is_some_and(|identity| lock(durable).contains(&identity)) {
+        return Ok(());
+    }
+    File::open(parent)?.sync_all()?;
+    let mut durable = lock(durable);
+    if durable.len() >= MAX_DURABLE {
+        durable.clear();
+    }
+    durable.extend(identity);
     Ok(())
 }
 

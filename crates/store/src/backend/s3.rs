@@ -3,25 +3,33 @@
 mod client;
 mod connection;
 pub(crate) mod credentials;
+mod multipart;
+mod proxy;
+mod settings;
 
 use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::Duration;
 
 use antfarm_env::Env;
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
-use object_store::RetryConfig;
-use object_store::aws::{AmazonS3, AmazonS3Builder, AmazonS3ConfigKey};
+use futures_util::{StreamExt as _, TryStreamExt as _, stream};
+use object_store::aws::AmazonS3;
+use object_store::list::{PaginatedListOptions, PaginatedListStore as _};
 use tokio::sync::OnceCell;
 use tokio::time::timeout;
 
-use super::{Backend, BackendError, Children, adapter, write_allowance};
-use crate::config::{endpoint_host, is_name};
+use super::retry::{Patience, retry};
+use super::{Backend, BackendError, Children, ErrorKind, adapter, write_allowance};
 use crate::pool::Pool;
 use crate::{StoreConfig, keys};
-use credentials::{CredentialSource, CredentialsFile};
+use settings::{Bucket, Settings};
+
+/// The number of objects that are deleted at a time on a server without bulk deletion.
+const CONCURRENT_DELETES: usize = 16;
 
 /// Ends a request to a server that sends just enough to avoid the connection's stall timeout.
 const REQUEST_TIMEOUT: Duration = Duration::from_mins(30);
@@ -33,15 +41,12 @@ pub(crate) struct S3Backend {
     settings: Arc<Settings>,
     prefix: String,
     /// Built by the first request that can, since that reads files.
-    bucket: OnceCell<AmazonS3>,
+    bucket: OnceCell<Bucket>,
+    /// Whether the server has accepted a write only with a checksum, as in a bucket with Object Lock.
+    needs_checksums: AtomicBool,
+    /// Whether the server has deleted objects only one at a time.
+    lacks_bulk_delete: AtomicBool,
     pool: Pool,
-}
-
-struct Settings {
-    config: StoreConfig,
-    bucket: String,
-    variables: Variables,
-    env: Env,
 }
 
 /// The variables of this process that configure the client.
@@ -60,10 +65,18 @@ impl S3Backend {
         env: Env,
     ) -> Self {
         let settings = Settings { config: config.clone(), bucket: bucket.to_owned(), variables, env };
-        Self { settings: Arc::new(settings), prefix: prefix.to_owned(), bucket: OnceCell::new(), pool }
+        let (bucket, needs_checksums, lacks_bulk_delete) = Default::default();
+        Self {
+            settings: Arc::new(settings),
+            prefix: prefix.to_owned(),
+            bucket,
+            needs_checksums,
+            lacks_bulk_delete,
+            pool,
+        }
     }
 
-    async fn bucket(&self) -> Result<&AmazonS3, BackendError> {
+    async fn bucket(&self) -> Result<&Bucket, BackendError> {
         let settings = Arc::clone(&self.settings);
         self.bucket.get_or_try_init(|| self.settings.env.blocking(move || settings.build())).await
     }
@@ -71,54 +84,55 @@ impl S3Backend {
     fn key(&self, key: &str) -> String {
         keys::child(&self.prefix, key)
     }
-}
 
-impl Settings {
-    fn build(&self) -> Result<AmazonS3, BackendError> {
-        let variable = |names: &[&str]| names.iter().find_map(|name| self.variables.get(*name));
-        let endpoint = variable(&["AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL", "AWS_ENDPOINT"]);
-        let endpoint = self.config.endpoint.as_ref().or(endpoint);
-        let invalid_endpoint =
-            || BackendError::new("AWS_ENDPOINT_URL must be https://HOST[:PORT] or http://HOST[:PORT]");
-        let host = endpoint.map(|endpoint| endpoint_host(endpoint).ok_or_else(invalid_endpoint)).transpose()?;
-        let region = self.config.region.as_ref().or(variable(&["AWS_REGION", "AWS_DEFAULT_REGION"]));
-        if region.is_some_and(|region| !is_name(region)) {
-            return Err(BackendError::new("AWS_REGION is not a region's name"));
+    async fn write(&self, client: &AmazonS3, key: &str, bytes: Bytes) -> Result<(), BackendError> {
+        if bytes.len() > multipart::THRESHOLD_BYTES {
+            multipart::put(client, key, bytes, &self.settings.env).await
+        } else {
+            adapter::put(client, key, bytes).await
         }
-        // Readers verify BLAKE3 digests. Signing the payload would add SHA-256, which is several times slower.
-        let mut builder = AmazonS3Builder::new().with_unsigned_payload(true);
-        for (name, value) in &self.variables {
-            if !name.contains(char::is_lowercase)
-                && let Ok(key) = name.to_ascii_lowercase().parse()
-            {
-                builder = builder.with_config(key, value);
+    }
+
+    /// Repeats each page on its own, because a long listing would rarely get through whole.
+    async fn list_pages(&self, prefix: &str) -> Result<Children, BackendError> {
+        let (client, path) = (&self.bucket().await?.usual, adapter::path(prefix)?);
+        let (below, mut all, mut token) = (keys::child(path.as_ref(), ""), Children::default(), None::<String>);
+        loop {
+            let request = || async {
+                let options = PaginatedListOptions {
+                    delimiter: Some("/".into()),
+                    page_token: token.clone(),
+                    ..Default::default()
+                };
+                let below = Some(below.as_str()).filter(|below| !below.is_empty());
+                client.list_paginated(below, options).await.map_err(|error| adapter::describe(&error))
+            };
+            let page = retry(&self.settings.env, Patience::Quick, request).await?;
+            let Children { objects, prefixes } = adapter::children(&path, &page.result);
+            all.objects.extend(objects);
+            all.prefixes.extend(prefixes);
+            token = page.page_token.filter(|token| !token.is_empty());
+            if token.is_none() {
+                all.prefixes.dedup(); // one can end a page and begin the next
+                return Ok(all);
             }
         }
-        if let Some(endpoint) = endpoint {
-            builder = builder.with_config(AmazonS3ConfigKey::S3Endpoint, endpoint);
-        }
-        if let Some(region) = region {
-            builder = builder.with_region(region);
-        }
-        match CredentialSource::choose(self.config.credentials_file.as_deref(), host.as_deref(), &self.variables)? {
-            CredentialSource::File { path, profile } => {
-                builder = builder.with_credentials(Arc::new(CredentialsFile { path, profile, env: self.env.clone() }));
-            }
-            CredentialSource::Variables | CredentialSource::Instance => {}
-        }
-        builder
-            .with_bucket_name(&self.bucket)
-            .with_retry(RetryConfig { max_retries: 0, ..RetryConfig::default() })
-            .with_http_connector(client::Client::new(self.config.ca.clone(), self.env.clone()))
-            .build()
-            .map_err(|error| adapter::describe(&error))
+    }
+
+    async fn delete_each(&self, client: &AmazonS3, keys: &[String]) -> Result<(), BackendError> {
+        let env = &self.settings.env;
+        let delete = |at: usize| retry(env, Patience::Quick, move || adapter::delete(client, &keys[at..=at]));
+        stream::iter(0..keys.len()).map(delete).buffer_unordered(CONCURRENT_DELETES).boxed().try_collect().await
     }
 }
 
 impl Backend for S3Backend {
     fn put<'a>(&'a self, key: &'a str, bytes: Bytes) -> BoxFuture<'a, Result<(), BackendError>> {
-        let limit = REQUEST_TIMEOUT + write_allowance(&bytes);
-        bounded(limit, async move { adapter::put(self.bucket().await?, &self.key(key), bytes).await })
+        bounded(REQUEST_TIMEOUT + write_allowance(&bytes), async move {
+            let (Bucket { usual, fallback }, key) = (self.bucket().await?, self.key(key));
+            let (usual, fallback) = (self.write(usual, &key, bytes.clone()), self.write(fallback, &key, bytes));
+            or_fallback(&self.needs_checksums, usual, fallback).await
+        })
     }
 
     fn get<'a>(
@@ -128,17 +142,35 @@ impl Backend for S3Backend {
         max_bytes: u64,
     ) -> BoxFuture<'a, Result<Option<Bytes>, BackendError>> {
         bounded(REQUEST_TIMEOUT, async move {
-            adapter::get(self.bucket().await?, &self.key(key), range, max_bytes, &self.pool).await
+            adapter::get(&self.bucket().await?.usual, &self.key(key), range, max_bytes, &self.pool).await
         })
     }
 
     fn list<'a>(&'a self, prefix: &'a str) -> BoxFuture<'a, Result<Children, BackendError>> {
-        bounded(REQUEST_TIMEOUT, async move { adapter::list(self.bucket().await?, &self.key(prefix)).await })
+        bounded(REQUEST_TIMEOUT, async move { self.list_pages(&self.key(prefix)).await })
     }
 
     fn delete<'a>(&'a self, keys: &'a [String]) -> BoxFuture<'a, Result<(), BackendError>> {
         let keys: Vec<_> = keys.iter().map(|key| self.key(key)).collect();
-        bounded(REQUEST_TIMEOUT, async move { adapter::delete(self.bucket().await?, &keys).await })
+        bounded(REQUEST_TIMEOUT, async move {
+            let Bucket { usual, fallback } = self.bucket().await?;
+            or_fallback(&self.lacks_bulk_delete, adapter::delete(usual, &keys), self.delete_each(fallback, &keys)).await
+        })
+    }
+}
+
+/// Sends a request in its usual form, unless the server is known to accept only the other.
+async fn or_fallback(
+    is_needed: &AtomicBool,
+    usual: impl Future<Output = Result<(), BackendError>>,
+    fallback: impl Future<Output = Result<(), BackendError>>,
+) -> Result<(), BackendError> {
+    if is_needed.load(Relaxed) {
+        return fallback.await;
+    }
+    match usual.await {
+        Err(BackendError(_, ErrorKind::Unsupported)) => fallback.await.inspect(|()| is_needed.store(true, Relaxed)),
+        result => result,
     }
 }
 

@@ -12,6 +12,12 @@ use crate::listing::{BLOCK_BYTES, Contents, block_span, overlap};
 /// The maximum number of files, directories and links in all inputs of one attempt.
 pub(super) const MAX_INPUT_ENTRIES: usize = 2_000_000;
 
+/// The most entries of one source that are read as ranges. Their requests take one round trip together.
+const MAX_RANGES: usize = 16;
+
+/// A file is read as a range if that saves this much. Otherwise its block is, which other downloads may need too.
+pub(super) const MIN_SAVED_BYTES: u64 = 64 << 10;
+
 pub(super) struct Plan {
     /// The directories, links and empty files, sorted.
     pub(super) without_content: Vec<Entry>,
@@ -23,11 +29,13 @@ pub(super) struct Plan {
     pub(super) space: Space,
 }
 
-/// One block, and what is written from it.
+/// One block, or one small file in it, and what is written from that.
 pub(super) struct Step {
     /// The index among the download's sources.
     pub(super) source: usize,
     pub(super) block: u64,
+    /// Where the bytes begin in the block.
+    pub(super) start: u64,
     pub(super) length: u64,
     pub(super) digest: ContentDigest,
     pub(super) pieces: Vec<Piece>,
@@ -57,19 +65,29 @@ pub(super) struct Planner {
 
 pub(super) fn select(index: usize, source: &Source, contents: &Contents) -> Result<Selection, DownloadError> {
     let (mut selection, total) = (Selection::default(), contents.listing.bytes());
-    for file in &contents.listing.entries {
+    let files = || contents.listing.at_or_below(source.path.as_ref());
+    // Each file has a digest too, so a few of them can be read without their blocks.
+    let is_sparse = source.path.is_some() && files().nth(MAX_RANGES).is_none();
+    for file in files() {
         let Some(path) = new_path(source, &file.entry.path)? else { continue };
         if let EntryKind::File { mode, size: 1.. } = file.entry.kind {
             let (span, mut starts) = (file.span(), Some((path.clone(), mode)));
             for block in span.start / BLOCK_BYTES..span.end.div_ceil(BLOCK_BYTES) {
-                let window = block_span(block, total);
+                let whole = block_span(block, total);
+                let is_inside = whole.start <= span.start && span.end <= whole.end;
+                let is_range = is_sparse && is_inside && file.size() + MIN_SAVED_BYTES <= whole.end - whole.start;
+                let (window, digest) = match file.digest.filter(|_| is_range) {
+                    Some(digest) => (span.clone(), digest),
+                    None => (whole.clone(), contents.blocks[usize::try_from(block).expect("each block has a digest")]),
+                };
                 let piece = Piece { starts: starts.take(), range: overlap(&span, &window) };
-                if let Some(step) = selection.steps.last_mut().filter(|step| step.block == block) {
-                    step.pieces.push(piece);
-                } else {
-                    let digest = contents.blocks[usize::try_from(block).expect("each block has a digest")];
-                    let length = window.end - window.start;
-                    selection.steps.push(Step { source: index, block, length, digest, pieces: vec![piece] });
+                let (start, length) = (window.start - whole.start, window.end - window.start);
+                match selection.steps.last_mut().filter(|it| (it.block, it.start, it.length) == (block, start, length))
+                {
+                    Some(step) => step.pieces.push(piece),
+                    None => {
+                        selection.steps.push(Step { source: index, block, start, length, digest, pieces: vec![piece] });
+                    }
                 }
             }
         }

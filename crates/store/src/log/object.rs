@@ -21,7 +21,7 @@ pub struct StoredLog {
 }
 
 impl Store {
-    /// Writes an attempt's final log, or replaces its checkpoint. One try.
+    /// Writes an attempt's final log, or replaces its checkpoint.
     pub async fn save_log(&self, key: ObjectKey, log: &Log, is_final: bool) -> Result<(), StoreError> {
         let bytes = encode(log).into();
         if is_final { self.put_log(key, bytes).await } else { self.put_log_checkpoint(key, bytes).await }

@@ -109,6 +109,18 @@ async fn an_empty_mount_point_receives_no_object_but_a_marker() {
 }
 
 #[tokio::test]
+async fn a_directory_that_was_made_read_only_stays_so() {
+    let root = directory();
+    let (store, set_mode) =
+        (file_store(root.path()), |mode| fs::set_permissions(root.path(), fs::Permissions::from_mode(mode)));
+    store.write_marker(MARKER).await.expect("it is available");
+    set_mode(0o500).expect("a mode");
+    let error = store.put_log(key(1), "x".into()).await.expect_err("it is read-only");
+    set_mode(0o700).expect("a mode");
+    assert!(error.to_string().ends_with("read-only"), "{error}");
+}
+
+#[tokio::test]
 async fn objects_and_directories_get_the_permissions_of_the_root() {
     let root = directory();
     fs::set_permissions(root.path(), fs::Permissions::from_mode(0o3770)).expect("a mode");

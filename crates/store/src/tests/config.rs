@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::backend::s3::Variables;
-use crate::backend::s3::credentials::{CredentialSource, parse};
+use crate::backend::s3::credentials::{CredentialSource, parse, variables_in_use};
 use crate::{ConfigError, StoreConfig, is_credential_variable};
 
 fn choose(file: Option<&str>, host: Option<&str>, variables: &[(&str, &str)]) -> Option<CredentialSource> {
@@ -79,4 +79,44 @@ fn a_credentials_file_is_read_by_profile() {
     assert_eq!(keys("missing"), None);
     let with_bom = "\u{feff}[farm]\naws_access_key_id = a\naws_secret_access_key = b\n";
     assert!(parse(with_bom, "farm").is_some() && parse(with_bom, "default").is_none());
+}
+
+#[test]
+fn a_profile_that_cannot_be_used_is_an_error_and_never_leads_to_another_identity() {
+    let config = "[profile role]\nrole_arn = r\n[profile sso]\nsso_session = s\n\
+                  [profile keys]\naws_access_key_id = a\naws_secret_access_key = b\n";
+    let home = tree(&[(".aws/config", config.as_bytes())]);
+    let container = ("AWS_CONTAINER_CREDENTIALS_RELATIVE_URI", "/role");
+    let with = |profile| choose(None, None, &[("HOME", home.path().to_str()?), ("AWS_PROFILE", profile), container]);
+    assert_eq!(["role", "sso", "missing"].map(with), [None, None, None]);
+    let path = home.path().join(".aws/config");
+    assert_eq!(with("keys"), Some(CredentialSource::File { path: path.clone(), profile: "profile keys".into() }));
+    assert_eq!(choose(None, None, &[container]), Some(CredentialSource::Variables));
+    fs::write(path, "[default]\ncredential_process = get-keys\n").expect("a file");
+    assert_eq!(choose(None, None, &[("HOME", home.path().to_str().expect("UTF-8"))]), None);
+}
+
+#[test]
+fn only_the_variables_of_the_chosen_source_are_in_use() {
+    let names = ["AWS_ACCESS_KEY_ID", "AWS_WEB_IDENTITY_TOKEN_FILE", "AWS_ROLE_ARN", "AWS_PROFILE", "AWS_REGION"];
+    let in_use = |file: Option<&str>, names: &[&str]| {
+        variables_in_use(file.map(Path::new), &names.iter().map(|name| ((*name).into(), "x".into())).collect())
+    };
+    assert_eq!(in_use(Some("/keys"), &names), [""; 0]);
+    assert_eq!(in_use(None, &names), names[..1]);
+    assert_eq!(in_use(None, &names[1..]), names[1..3]);
+    assert_eq!(in_use(None, &names[2..]), names[3..4]);
+}
+
+#[test]
+fn a_proxy_and_a_key_are_checked_by_name() {
+    let error = |proxy: &str, key: &str| {
+        let (proxy, kms_key_id) = (Some(proxy.into()), Some(key.into()));
+        StoreConfig { kms_key_id, proxy, ..StoreConfig::new("s3://ants") }.error_in("backup").unwrap_or_default()
+    };
+    assert_eq!(error("http://proxy:3128", "alias/farm"), "");
+    for proxy in ["proxy:3128", "https://proxy", "http://user:secret@proxy"] {
+        assert!(error(proxy, "k").starts_with("backup.proxy must be"), "{proxy}");
+    }
+    assert!(error("http://proxy", "a\nb").starts_with("backup.kms_key_id must be"));
 }

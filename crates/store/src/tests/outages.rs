@@ -29,7 +29,7 @@ async fn an_outage_delays_a_transfer_and_shows_in_its_progress() {
     let download = fixture.store.download(&sources, copy.path(), &fixture.cache, &progress);
     tokio::join!(download, end_outage("read from")).0.expect("an outage is not an error");
     assert_eq!((read(&copy, "f"), progress.snapshot().error), (b"abc".to_vec(), None));
-    assert!(fixture.take_gets() < 30, "retries back off");
+    assert!(fixture.take_gets() < 2 * 30, "retries of the listing and its block back off");
 }
 
 #[tokio::test(start_paused = true)]

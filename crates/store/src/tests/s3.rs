@@ -1,5 +1,7 @@
 //! Tests the S3 client against a scripted server on loopback, always with explicit credentials.
 
+mod buckets;
+
 use std::convert::Infallible;
 use std::fmt::Write as _;
 
@@ -21,12 +23,17 @@ struct Server {
 
 impl Server {
     async fn start() -> (Self, Store) {
+        Self::start_with(|_| {}).await
+    }
+
+    async fn start_with(amend: impl FnOnce(&mut StoreConfig)) -> (Self, Store) {
         let listener = Net::new(TcpNetwork).listen("127.0.0.1:0").await.expect("a free port");
         let server = Self { listener, connection: None, keys: directory() };
         server.set_key("first");
         let mut config = StoreConfig::new("s3://ants/farm");
         config.endpoint = Some(format!("http://{}", server.listener.local_address()));
         config.credentials_file = Some(server.keys.path().join("credentials"));
+        amend(&mut config);
         let backend = S3Backend::new(&config, "ants", "farm", Variables::new(), crate::pool::Pool::default(), env());
         (server, Store::with_backend(Arc::new(backend), &config.url, env()))
     }
@@ -52,10 +59,24 @@ impl Server {
 
     async fn serve(&mut self, status: &str, body: &str) -> String {
         let head = self.receive().await;
+        self.respond(status, body).await;
+        head
+    }
+
+    /// Answers every request as `answer` says, each on a connection of its own. `None` cuts the connection.
+    async fn serve_all(&mut self, mut answer: impl FnMut(&str) -> Option<(&'static str, String)>) -> Infallible {
+        loop {
+            if let Some((status, body)) = answer(&self.receive().await) {
+                self.respond(&format!("{status}\r\nconnection: close"), &body).await;
+            }
+            self.connection = None;
+        }
+    }
+
+    async fn respond(&mut self, status: &str, body: &str) {
         let mut response = format!("HTTP/1.1 {status}\r\n{HEADERS}");
         write!(response, "content-length: {}\r\n\r\n{body}", body.len()).expect("a string");
         self.connection.as_mut().expect("it is open").write_all(response.as_bytes()).await.expect("the client reads");
-        head
     }
 
     /// Answers every GET and HEAD with this object, each on a connection of its own.
@@ -131,7 +152,10 @@ async fn an_error_names_the_status_and_the_code_but_repeats_nothing_else() {
     ] {
         let (mut server, store) = Server::start().await;
         let body = format!("<Error><Code>{code}</Code><CanonicalRequest>a token</CanonicalRequest></Error>");
-        let (result, _) = tokio::join!(store.has_marker(MARKER), server.serve(status, &body));
+        let result = tokio::select! {
+            result = store.has_marker(MARKER) => result,
+            never = server.serve_all(|_| Some((status, body.clone()))) => match never {},
+        };
         let message = |cause| format!("cannot read from the store s3://ants/farm: the server returned {cause}");
         assert_eq!(result.map_err(|error| error.to_string()), expected.map_err(message));
     }

@@ -5,9 +5,10 @@ use std::path::PathBuf;
 
 use antfarm_files::{Entry, EntryKind, Filter, check_entries, open_file, select};
 use antfarm_model::{ContentDigest, FilePattern, ObjectKey, Outputs};
+use bytes::Bytes;
 
 use super::UploadError;
-use crate::listing::{Contents, MAX_ENTRIES, MAX_LISTING_BYTES, block_span, digest, overlap};
+use crate::listing::{BLOCK_BYTES, Contents, MAX_ENTRIES, MAX_LISTING_BYTES, block_span, digest, overlap};
 use crate::pool::{Pool, Pooled};
 use crate::{ListedFile, Listing};
 
@@ -17,6 +18,7 @@ pub(super) struct Reader {
     contents: Contents,
     /// Has hashed the beginning of the file that continues in the next new block.
     hasher: blake3::Hasher,
+    finished: Option<(Outputs, Bytes)>,
 }
 
 impl Reader {
@@ -29,7 +31,12 @@ impl Reader {
             (entry, digest)
         };
         let listing = Listing::new(entries.into_iter().map(with_digest)).ok_or(UploadError::TooLarge)?;
-        Ok(Self { root, contents: Contents { listing, blocks: Vec::new() }, hasher: blake3::Hasher::new() })
+        Ok(Self {
+            root,
+            contents: Contents { listing, blocks: Vec::new() },
+            hasher: blake3::Hasher::new(),
+            finished: None,
+        })
     }
 
     pub(super) fn bytes(&self) -> u64 {
@@ -62,6 +69,10 @@ impl Reader {
         }
         blocks.push(block_digest);
         for file in entries[first..last].iter_mut().filter(|file| file.size() > 0) {
+            if file.span() == window {
+                file.digest = Some(block_digest);
+                continue;
+            }
             self.hasher.update(&block[overlap(&file.span(), &window)]);
             if file.span().end <= window.end {
                 file.digest = Some(ContentDigest(self.hasher.finalize().into()));
@@ -71,13 +82,21 @@ impl Reader {
         Ok(buffer)
     }
 
-    /// Encodes the listing, after all blocks have been read.
-    pub(super) fn finish(&self, key: ObjectKey) -> Result<(Outputs, Vec<u8>), UploadError> {
+    /// Encodes the listing, once. Fails unless all blocks have been read.
+    pub(super) fn finish(&mut self, key: ObjectKey) -> Result<(Outputs, Bytes), UploadError> {
+        if let Some(finished) = &self.finished {
+            return Ok(finished.clone());
+        }
+        if (self.contents.blocks.len() as u64) < self.bytes().div_ceil(BLOCK_BYTES) {
+            return Err(UploadError::Changed);
+        }
         let json = self.contents.encode();
         if json.len() > MAX_LISTING_BYTES {
             return Err(UploadError::TooLarge);
         }
-        Ok((Outputs { key, listing: digest(&json), files: self.contents.listing.files(), bytes: self.bytes() }, json))
+        let outputs =
+            Outputs { key, listing: digest(&json), files: self.contents.listing.files(), bytes: self.bytes() };
+        Ok(self.finished.insert((outputs, json.into())).clone())
     }
 }
 

@@ -18,11 +18,12 @@ use object_store::client::{
 use tokio::sync::OnceCell;
 
 use super::connection::{self, Connection};
-use crate::backend::MAX_READ_BYTES;
+use super::proxy::Proxy;
+use crate::backend::{self, MAX_READ_BYTES};
 use crate::{BackendError, lock};
 
 /// The maximum number of connections that are kept for later requests.
-const MAX_KEPT_CONNECTIONS: usize = 32;
+const MAX_KEPT_CONNECTIONS: usize = 64;
 
 const MAX_ERROR_BODY_BYTES: usize = 1 << 20;
 
@@ -35,6 +36,7 @@ pub(super) struct Client(Arc<Shared>);
 #[derive(Debug)]
 struct Shared {
     ca: Option<PathBuf>,
+    proxy: Option<Proxy>,
     env: Env,
     /// Loaded for the first HTTPS request, so that plain HTTP needs no CA certificates.
     tls: OnceCell<Net>,
@@ -49,8 +51,8 @@ struct Server {
 }
 
 impl Client {
-    pub(super) fn new(ca: Option<PathBuf>, env: Env) -> Self {
-        Self(Arc::new(Shared { ca, env, tls: OnceCell::new(), kept: Mutex::default() }))
+    pub(super) fn new(ca: Option<PathBuf>, proxy: Option<Proxy>, env: Env) -> Self {
+        Self(Arc::new(Shared { ca, proxy, env, tls: OnceCell::new(), kept: Mutex::default() }))
     }
 }
 
@@ -64,7 +66,7 @@ impl HttpConnector for Client {
 impl HttpService for Client {
     async fn call(&self, mut request: HttpRequest) -> Result<HttpResponse, HttpError> {
         let invalid = || HttpError::new(HttpErrorKind::InvalidRequest, BackendError::new("the URL is not valid"));
-        let server = take_server(&mut request).ok_or_else(invalid)?;
+        let server = take_server(&mut request, self.0.proxy.as_ref()).ok_or_else(invalid)?;
         let response = self.0.send(&server, request).await.map_err(|error| failure(&server, &*error))?;
         let limit = if response.status().is_success() { MAX_READ_BYTES } else { MAX_ERROR_BODY_BYTES };
         let limited = |body| Limited::new(body, limit).map_err(move |error| failure(&server, &*error));
@@ -112,21 +114,24 @@ impl Shared {
     }
 
     async fn tls(&self) -> Result<&Net, BackendError> {
-        let ca = self.ca.clone();
+        let (ca, net) = (self.ca.clone(), self.proxy.clone().map_or_else(|| Net::new(TcpNetwork), Net::new));
         let load = move || match Trust::load_external(ca.as_deref()) {
-            Ok(trust) => Ok(trust.network(Net::new(TcpNetwork))),
+            Ok(trust) => Ok(trust.network(net)),
             Err(error) => Err(BackendError::new(error)),
         };
         self.tls.get_or_try_init(|| self.env.blocking(load)).await
     }
 }
 
-/// Moves the server from the request's URL into its `Host` header.
-fn take_server(request: &mut HttpRequest) -> Option<Server> {
+/// Moves the server from the request's URL into its `Host` header. A proxy for plain HTTP needs the whole URL.
+fn take_server(request: &mut HttpRequest, proxy: Option<&Proxy>) -> Option<Server> {
     let uri = request.uri().clone();
     let is_tls = uri.scheme_str()? != "http";
     let port = uri.port_u16().unwrap_or(if is_tls { 443 } else { 80 });
     request.headers_mut().entry(HOST).or_insert(HeaderValue::from_str(uri.authority()?.as_str()).ok()?);
+    if let Some(proxy) = proxy.filter(|proxy| !is_tls && proxy.forwards(&uri)) {
+        return Some(Server { address: proxy.address.clone(), is_tls });
+    }
     *request.uri_mut() = Uri::from(uri.path_and_query()?.clone());
     Some(Server { address: format!("{}:{port}", uri.host()?), is_tls })
 }
@@ -135,7 +140,18 @@ fn failure(server: &Server, error: &(dyn Error + 'static)) -> HttpError {
     let is_metadata = server.address.starts_with(METADATA_HOST);
     let hint = if is_metadata { "no credentials are configured, and the metadata service failed: " } else { "" };
     let cause = BackendError::new(format_args!("{hint}{}: {}", server.address, root_cause(error)));
-    HttpError::new(HttpErrorKind::Unknown, cause)
+    HttpError::new(HttpErrorKind::Unknown, cause.with_kind(kind_of(root_cause(error))))
+}
+
+/// A connection that was cut is transient. One that cannot be opened, or has stalled, shows an outage.
+fn kind_of(cause: &(dyn Error + 'static)) -> backend::ErrorKind {
+    use ErrorKind::{BrokenPipe, ConnectionAborted, ConnectionReset, InvalidData, UnexpectedEof};
+    match cause.downcast_ref::<io::Error>().map(io::Error::kind) {
+        Some(BrokenPipe | ConnectionAborted | ConnectionReset | UnexpectedEof) => backend::ErrorKind::Transient,
+        None if cause.is::<hyper::Error>() => backend::ErrorKind::Transient,
+        Some(InvalidData) | None => backend::ErrorKind::Other,
+        Some(_) => backend::ErrorKind::Outage,
+    }
 }
 
 fn is_timeout(error: &hyper::Error) -> bool {

@@ -19,23 +19,73 @@ const DEFAULT_PROFILE: &str = "default";
 /// The variables whose values are sent in headers.
 const KEY_VARIABLES: [&str; 4] = ["AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "AWS_SESSION_TOKEN", "AWS_TOKEN"];
 
-const OTHER_VARIABLES: [&str; 11] = [
-    "AWS_CONTAINER_AUTHORIZATION_TOKEN",
-    "AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE",
+const WEB_IDENTITY_VARIABLES: [&str; 3] = ["AWS_WEB_IDENTITY_TOKEN_FILE", "AWS_ROLE_ARN", "AWS_ROLE_SESSION_NAME"];
+
+const PROFILE_VARIABLES: [&str; 2] = ["AWS_PROFILE", "AWS_SHARED_CREDENTIALS_FILE"];
+
+const CONTAINER_VARIABLES: [&str; 4] = [
     "AWS_CONTAINER_CREDENTIALS_FULL_URI",
+    "AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE",
     "AWS_CONTAINER_CREDENTIALS_RELATIVE_URI",
-    "AWS_METADATA_ENDPOINT",
-    "AWS_PROFILE",
-    "AWS_ROLE_ARN",
-    "AWS_ROLE_SESSION_NAME",
-    "AWS_SHARED_CREDENTIALS_FILE",
-    "AWS_SSE_CUSTOMER_KEY_BASE64",
-    "AWS_WEB_IDENTITY_TOKEN_FILE",
+    "AWS_CONTAINER_AUTHORIZATION_TOKEN",
 ];
 
-/// Whether an environment variable holds credentials of an S3 store, or leads to them.
+const METADATA_VARIABLE: &str = "AWS_METADATA_ENDPOINT";
+
+/// The store uses this one with every source of credentials.
+const ENCRYPTION_VARIABLE: &str = "AWS_SSE_CUSTOMER_KEY_BASE64";
+
+/// The settings with which a profile has another identity than that of its keys.
+const UNSUPPORTED_SETTINGS: [&str; 5] =
+    ["role_arn", "credential_process", "sso_session", "sso_start_url", "login_session"];
+
+/// Whether an environment variable can hold credentials of an S3 store, or lead to them.
 pub fn is_credential_variable(name: &str) -> bool {
-    KEY_VARIABLES.contains(&name) || OTHER_VARIABLES.contains(&name)
+    let others = [METADATA_VARIABLE, ENCRYPTION_VARIABLE];
+    [&KEY_VARIABLES[..], &WEB_IDENTITY_VARIABLES, &PROFILE_VARIABLES, &CONTAINER_VARIABLES, &others]
+        .iter()
+        .any(|names| names.contains(&name))
+}
+
+/// The variables that are set, and that a store with this `credentials_file` takes its credentials from.
+pub(crate) fn variables_in_use(file: Option<&Path>, variables: &Variables) -> Vec<&'static str> {
+    let of_source: &[&str] = if file.is_some() { &[] } else { Origin::of(variables).variables() };
+    of_source.iter().copied().chain([ENCRYPTION_VARIABLE]).filter(|name| variables.contains_key(*name)).collect()
+}
+
+/// Where the environment says that the credentials are.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Origin {
+    Keys,
+    WebIdentity,
+    Container,
+    /// A profile in a file, or else the instance's role.
+    Profile,
+}
+
+impl Origin {
+    fn of(variables: &Variables) -> Self {
+        let is_set = |name: &&str| variables.contains_key(*name);
+        let has_container = CONTAINER_VARIABLES[..2].iter().all(is_set) || is_set(&CONTAINER_VARIABLES[2]);
+        if KEY_VARIABLES[..2].iter().any(is_set) {
+            Self::Keys
+        } else if WEB_IDENTITY_VARIABLES[..2].iter().all(is_set) {
+            Self::WebIdentity
+        } else if has_container && !is_set(&"AWS_PROFILE") {
+            Self::Container
+        } else {
+            Self::Profile
+        }
+    }
+
+    const fn variables(self) -> &'static [&'static str] {
+        match self {
+            Self::Keys => &KEY_VARIABLES,
+            Self::WebIdentity => &WEB_IDENTITY_VARIABLES,
+            Self::Container => &CONTAINER_VARIABLES,
+            Self::Profile => &[PROFILE_VARIABLES[0], PROFILE_VARIABLES[1], METADATA_VARIABLE],
+        }
+    }
 }
 
 #[derive(Debug, PartialEq, Eq)]
@@ -60,20 +110,11 @@ impl CredentialSource {
         if let Some(name) = KEY_VARIABLES.iter().find(|name| variables.get(**name).is_some_and(|key| !is_key(key))) {
             return Err(BackendError::new(format_args!("{name} contains a space or a character that is not ASCII")));
         }
-        let complete: [&[&str]; 5] = [
-            &["AWS_ACCESS_KEY_ID"],
-            &["AWS_SECRET_ACCESS_KEY"],
-            &["AWS_WEB_IDENTITY_TOKEN_FILE", "AWS_ROLE_ARN"],
-            &["AWS_CONTAINER_CREDENTIALS_RELATIVE_URI"],
-            &["AWS_CONTAINER_CREDENTIALS_FULL_URI", "AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE"],
-        ];
-        if complete.iter().any(|names| names.iter().all(|name| variables.contains_key(*name))) {
+        if Origin::of(variables) != Origin::Profile {
             return Ok(Self::Variables);
         }
-        let in_home = || Some(Path::new(variables.get("HOME")?).join(".aws/credentials")).filter(|path| path.is_file());
-        if let Some(path) = variables.get("AWS_SHARED_CREDENTIALS_FILE").map(PathBuf::from).or_else(in_home) {
-            let profile = variables.get("AWS_PROFILE").map_or(DEFAULT_PROFILE, String::as_str).to_owned();
-            return Ok(Self::File { path, profile });
+        if let Some(source) = Self::of_profile(variables)? {
+            return Ok(source);
         }
         let is_aws = host.is_none_or(|host| host.trim_end_matches(".cn").ends_with(".amazonaws.com"));
         let is_disabled = variables.get("AWS_EC2_METADATA_DISABLED").is_some_and(|it| it.eq_ignore_ascii_case("true"));
@@ -83,6 +124,32 @@ impl CredentialSource {
         Err(BackendError::new(
             "there are no credentials: set store.credentials_file, or AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY",
         ))
+    }
+
+    /// The file with the keys of the selected profile. `None` only if nothing selects or defines one.
+    fn of_profile(variables: &Variables) -> Result<Option<Self>, BackendError> {
+        let find = |variable: &str, in_home: &str| {
+            let default = || Some(Path::new(variables.get("HOME")?).join(in_home)).filter(|path| path.is_file());
+            variables.get(variable).map(PathBuf::from).or_else(default)
+        };
+        let named = variables.get("AWS_PROFILE");
+        let profile = named.map_or(DEFAULT_PROFILE, String::as_str).to_owned();
+        if let Some(path) = find("AWS_CONFIG_FILE", ".aws/config").filter(|path| path.exists()) {
+            let section = if profile == DEFAULT_PROFILE { profile.clone() } else { format!("profile {profile}") };
+            let text = read_text(&path)?;
+            check_supported(&text, &section, &path)?;
+            let in_credentials = find("AWS_SHARED_CREDENTIALS_FILE", ".aws/credentials");
+            if parse(&text, &section).is_some() && in_credentials.is_none_or(|path| read(&path, &profile).is_err()) {
+                return Ok(Some(Self::File { path, profile: section }));
+            }
+        }
+        match find("AWS_SHARED_CREDENTIALS_FILE", ".aws/credentials") {
+            Some(path) => Ok(Some(Self::File { path, profile })),
+            None if named.is_some() => Err(BackendError::new(format_args!(
+                "AWS_PROFILE is {profile}, but no file in ~/.aws has keys for it: add them, or set store.credentials_file"
+            ))),
+            None => Ok(None),
+        }
     }
 }
 
@@ -106,10 +173,8 @@ impl CredentialProvider for CredentialsFile {
 }
 
 fn read(path: &Path, profile: &str) -> Result<AwsCredential, BackendError> {
-    let (mut text, name) = (String::new(), path.display());
-    File::open(path)
-        .and_then(|file| file.take(MAX_FILE_BYTES).read_to_string(&mut text))
-        .map_err(|error| BackendError::new(format_args!("cannot read {name}: {error}")))?;
+    let (text, name) = (read_text(path)?, path.display());
+    check_supported(&text, profile, path)?;
     parse(&text, profile).ok_or_else(|| {
         BackendError::new(format_args!(
             "{name} lacks a valid aws_access_key_id and aws_secret_access_key in [{profile}]"
@@ -117,21 +182,42 @@ fn read(path: &Path, profile: &str) -> Result<AwsCredential, BackendError> {
     })
 }
 
-/// Reads one profile of an INI file. Keys before the first section belong to the default profile.
-pub(crate) fn parse(text: &str, profile: &str) -> Option<AwsCredential> {
-    let (mut section, mut key_id, mut secret_key, mut token) = (DEFAULT_PROFILE, None, None, None);
+fn read_text(path: &Path) -> Result<String, BackendError> {
+    let mut text = String::new();
+    let read = File::open(path).and_then(|file| file.take(MAX_FILE_BYTES).read_to_string(&mut text));
+    read.map(|_| text).map_err(|error| BackendError::new(format_args!("cannot read {}: {error}", path.display())))
+}
+
+fn check_supported(text: &str, profile: &str, path: &Path) -> Result<(), BackendError> {
+    let Some(name) = UNSUPPORTED_SETTINGS.into_iter().find(|name| setting(text, profile, name).is_some()) else {
+        return Ok(());
+    };
+    Err(BackendError::new(format_args!(
+        "[{profile}] in {} has {name}, which Antfarm does not support: set store.credentials_file to a file with keys",
+        path.display()
+    )))
+}
+
+/// The last value of a setting in one section of an INI file. Settings before the first section belong to the default
+/// profile.
+fn setting<'a>(text: &'a str, profile: &str, wanted: &str) -> Option<&'a str> {
+    let (mut section, mut found) = (DEFAULT_PROFILE, None);
     for line in text.trim_start_matches('\u{feff}').lines().map(str::trim) {
         if let Some((name, _)) = line.strip_prefix('[').and_then(|rest| rest.split_once(']')) {
             section = name.trim();
-        } else if let Some((name, value)) = line.split_once('=').filter(|_| section == profile) {
-            match name.trim() {
-                name if name.eq_ignore_ascii_case("aws_access_key_id") => key_id = Some(bare(value)),
-                name if name.eq_ignore_ascii_case("aws_secret_access_key") => secret_key = Some(bare(value)),
-                name if name.eq_ignore_ascii_case("aws_session_token") => token = Some(bare(value)),
-                _ => {}
-            }
+        } else if let Some((name, value)) = line.split_once('=').filter(|_| section == profile)
+            && name.trim().eq_ignore_ascii_case(wanted)
+        {
+            found = Some(bare(value));
         }
     }
+    found
+}
+
+/// Reads the keys of one profile.
+pub(crate) fn parse(text: &str, profile: &str) -> Option<AwsCredential> {
+    let [key_id, secret_key, token] =
+        ["aws_access_key_id", "aws_secret_access_key", "aws_session_token"].map(|name| setting(text, profile, name));
     let (key_id, secret_key, token) = (key_id?, secret_key?, token.filter(|token| !token.is_empty()));
     (is_key(key_id) && is_key(secret_key) && token.is_none_or(is_key)).then(|| AwsCredential {
         key_id: key_id.to_owned(),

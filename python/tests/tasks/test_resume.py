@@ -135,7 +135,7 @@ def test_a_failed_task_can_be_given_the_result_none(client, name):
     fence = client.attempts(name, "a")[-1]["fence"]
     with pytest.raises(ConflictError, match="b uses the result"):
         client.decide(name, "a", "succeed", fence=fence)
-    assert client.decide(name, "a", "succeed", fence=fence, result=None)["state"] == "succeeded"
+    assert client.decide(name, "a", "succeed", fence=fence, result=None)["new"]
 
 
 def test_a_plan_has_the_warnings_of_its_graph(client, name):

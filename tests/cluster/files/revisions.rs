@@ -179,13 +179,16 @@ fn the_file_of_another_graph_cannot_remove_nodes() {
     cluster.submit(&json!({"id": "g-2", "nodes": {"a": {"tool": "noop"}}}));
     let retry = |id: &str, nodes: &str| {
         let _ = cluster.antfarm(&["graph", "wait", "g-2"]).exits(0);
-        let file = cluster.scratch().write("new.yaml", &format!("{{id: {id}, nodes: {{{nodes}}}}}"));
+        let file = cluster.scratch().write("new.yaml", &format!("{{{id} nodes: {{{nodes}}}}}"));
         cluster.antfarm(&["graph", "retry", "g-2", "--with", utf8(&file)])
     };
-    let refused = retry("other", "b: {tool: noop}").exits(4).stderr;
+    let refused = retry("id: other,", "b: {tool: noop}").exits(4).stderr;
     assert!(refused.contains("has the id other, not g-2, and it would remove: a;"), "{refused}");
-    let _ = retry("other", "a: {tool: noop}, b: {tool: noop}").exits(0);
-    let _ = retry("g", "b: {tool: noop}").exits(0);
+    assert!(retry("", "b: {tool: noop}").exits(4).stderr.contains("has no node of g-2"));
+    let warned = retry("id: other,", "a: {tool: noop}, b: {tool: noop}, c: {tool: noop}").exits(0).stderr;
+    assert!(warned.contains("warning: ") && warned.contains("has the id other"), "{warned}");
+    let _ = retry("", "a: {tool: noop}, b: {tool: noop}").exits(0);
+    let _ = retry("id: g,", "c: {tool: noop}").exits(0);
 }
 
 #[test]
@@ -273,4 +276,15 @@ fn a_triggered_run_continues_with_the_values_of_its_trigger() {
     }
     let node = cluster.get(&format!("/v1/graphs/{id}/nodes/a")).and_then(|answer| answer.ok()).expect("it exists");
     assert_eq!(node["result"], "us");
+
+    // Once its graph is gone, only a run without parameters can be repeated.
+    let plain = run(&cluster, &["schedule", "trigger", "s", "--json"]).exits(0).json();
+    for (id, status) in [(id, 4), (plain["graph"].as_str().expect("an id"), 0)] {
+        wait_until("the run to start", GRAPH_TIMEOUT, || cluster.graph(id));
+        let _ = run(&cluster, &["graph", "wait", id]).exits(0);
+        let time = cluster.graph(id).expect("it exists")["schedule"]["time"].as_str().expect("a time").to_owned();
+        let _ = run(&cluster, &["graph", "delete", id]).exits(0);
+        let rerun = run(&cluster, &["schedule", "rerun", "s", "--at", &time, "--repeat-all", "--wait"]).exits(status);
+        assert_eq!(rerun.stderr.contains("the parameters of its trigger"), status == 4, "{}", rerun.stderr);
+    }
 }

@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 #[cfg_attr(test, derive(utoipa::IntoParams, utoipa::ToSchema), into_params(parameter_in = Query))]
 #[serde(deny_unknown_fields, default)]
 #[non_exhaustive]
+#[expect(clippy::struct_excessive_bools, reason = "each is a parameter of the query")]
 pub struct RunOptions {
     /// The number of the run to continue; required except for a dry run. If a later run has begun, nothing changes.
     pub run: Option<u32>,

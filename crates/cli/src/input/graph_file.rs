@@ -108,13 +108,11 @@ impl Submission {
         Ok(Self { text: Some(bytes), ..checked })
     }
 
-    /// The id in the file, unless the graph's id is made from it, as `--unique` and the suggested `--id` are.
-    pub(crate) fn unrelated_id(&self) -> Option<Name> {
+    /// The id in the file, if it has one.
+    pub(crate) fn own_id(&self) -> Option<Name> {
         let mut options = self.options.clone();
         options.id = None;
-        let own = document::read_graph_with_warnings(self.text.as_ref()?, &LOCAL_LIMITS, &options).ok()?.0.id;
-        let rest = self.graph.id.as_str().strip_prefix(own.as_str());
-        (!rest.is_some_and(|rest| rest.is_empty() || rest.starts_with('-'))).then_some(own)
+        Some(document::read_graph_with_warnings(self.text.as_ref()?, &LOCAL_LIMITS, &options).ok()?.0.id)
     }
 
     /// Whether the graph has `files`, which must be packed before it is sent.

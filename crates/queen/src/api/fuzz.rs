@@ -4,7 +4,7 @@ use antfarm_api::RequestKey;
 use antfarm_api::requests::{ApproveRequest, DecideRequest, MemberChangeRequest, RejectRequest, TransferRequest};
 use antfarm_api::views::LocalStatus;
 use antfarm_fuzzing::Target;
-use antfarm_model::{Limits, Manifest, WallTime, document};
+use antfarm_model::{Manifest, document};
 use serde_json::Value;
 
 use crate::api::http::extract::json;

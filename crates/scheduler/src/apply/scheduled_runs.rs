@@ -126,7 +126,7 @@ impl Step<'_> {
             if record.triggers.len() == ScheduleRecord::MAX_TRIGGERS {
                 record.triggers.pop_front();
             }
-            record.triggers.push_back(Trigger { request, time: run.time, repeats });
+            record.triggers.push_back(Trigger { request, time: run.time, repeats, has_params: !params.is_empty() });
             record.queue.insert(ahead, Queued { params: params.clone(), ..Queued::alone(run) });
         });
         Ok(Reply::Triggered { run, new: true })

@@ -114,18 +114,7 @@ impl Retry {
         if submission.has_files() {
             submission.pack(bundle::limit(client).await?)?;
         }
-        if let Some(other) = submission.unrelated_id() {
-            let mut trial = options.clone();
-            trial.dry_run = true;
-            // The request itself reports why a plan cannot be made.
-            let plan = once_stopped(console, || submission.revise(client, &trial)).await.ok().and_then(|it| it.plan);
-            if let Some(removed) = plan.and_then(|plan| retry_plan::line("it would remove", &plan.removed)) {
-                let (file, id) = (&submission.file, &graph.id);
-                return Err(Stop::refused(format!(
-                    "{file} has the id {other}, not {id}, and {removed}; if it is the right file, give it the id {id}"
-                )));
-            }
-        }
+        check_is_same_graph(&submission, options, client, console).await?;
         let retried = once_stopped(console, || submission.revise(client, options)).await;
         let retried = retried.map_err(|error| submission.with_positions(error))?;
         submission.warn(&retried.graph.warnings, console);
@@ -144,6 +133,36 @@ impl Retry {
         }
         client.retry_graph(&self.id, &RetryRequest { run, from: self.from.first().cloned(), repeat_irrevocable }).await
     }
+}
+
+/// Refuses a file that seems to belong to another graph if it would remove nodes, whose results cannot be brought back.
+async fn check_is_same_graph(
+    submission: &Submission,
+    options: &RunOptions,
+    client: &Client,
+    console: &Console,
+) -> anyhow::Result<()> {
+    let (file, id, own) = (&submission.file, submission.graph.id.as_str(), submission.own_id());
+    // `--unique` and the suggested `--id` add a suffix to the file's id.
+    let suffix = own.as_ref().and_then(|own| id.strip_prefix(own.as_str()));
+    if suffix.is_some_and(|suffix| suffix.is_empty() || suffix.starts_with('-')) {
+        return Ok(());
+    }
+    let mut trial = options.clone();
+    (trial.dry_run, trial.whole_plan) = (true, true);
+    // The request itself reports why a plan cannot be made.
+    let plan = once_stopped(console, || submission.revise(client, &trial)).await.ok().and_then(|it| it.plan);
+    let is_all_new = plan.iter().flat_map(|plan| &plan.steps).all(|step| step.reason.as_deref() == Some("new"));
+    let doubt = match own {
+        Some(own) => format!("{file} has the id {own}, not {id}"),
+        None if is_all_new && plan.is_some() => format!("{file} has no node of {id}"),
+        None => return Ok(()),
+    };
+    if let Some(removed) = plan.and_then(|plan| retry_plan::line("it would remove", &plan.removed)) {
+        return Err(Stop::refused(format!("{doubt}, and {removed}; if it is the right file, give it the id {id}")));
+    }
+    console.notice(&format!("antfarm: warning: {doubt}"));
+    Ok(())
 }
 
 /// Repeats a request while the graph's cancelled attempts are stopping.

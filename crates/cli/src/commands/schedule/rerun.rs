@@ -11,7 +11,7 @@ use tokio::time::sleep;
 use crate::commands::graph::retry::{Choices, PAUSE, describe, once_stopped};
 use crate::console::Console;
 use crate::exit::{Exit, Stop};
-use crate::output::{outcome, watch, words};
+use crate::output::{hints, outcome, watch, words};
 
 /// Continue past runs with the current definition
 ///
@@ -127,6 +127,9 @@ impl Rerun {
         }
         let graph = watch::until_ended(client.watch(&run.graph).await?, client, console).await?;
         console.info(outcome::summary(&graph).trim_end());
+        if graph.state != "succeeded" {
+            console.hint(&hints::of(&graph.id, &graph));
+        }
         Ok(graph)
     }
 }

@@ -74,6 +74,8 @@ pub(crate) struct Trigger {
     pub(crate) time: WallTime,
     /// The past time whose dates the run has in place of its own.
     pub(crate) repeats: Option<WallTime>,
+    /// Whether it gave parameters. Only its queued run, and then its graph, has their values.
+    pub(crate) has_params: bool,
 }
 
 impl Trigger {
@@ -195,6 +197,12 @@ impl ScheduleRecord {
     #[doc(hidden)]
     pub fn time_repeated_by(&self, run: Run) -> Option<WallTime> {
         self.triggers.iter().find(|trigger| trigger.run() == run)?.repeats
+    }
+
+    /// Whether the trigger of a manual run gave parameters.
+    #[doc(hidden)]
+    pub fn had_params(&self, time: WallTime) -> bool {
+        self.triggers.iter().any(|trigger| trigger.time == time && trigger.has_params)
     }
 
     /// The latest manual run that repeats a past time.

@@ -107,8 +107,8 @@ impl Api {
         match timeout(WORDING_TIMEOUT, self.locate_archived(reference)).await {
             Ok(Ok(_)) => Problem::not_found(format!(
                 "the graph {reference} is archived: it is read-only, has no files, and expires after retention.archive. \
-                 `antfarm graph show {reference}` reads it; to run it again, submit its file under a new id, or trigger \
-                 its schedule"
+                 `antfarm graph show {reference}` reads it; to run it again, submit its file under a new id, or for a \
+                 schedule's run, use `antfarm schedule rerun`"
             )),
             Ok(Err(problem)) => Problem::not_found(problem.detail),
             Err(_) => Problem::not_found(format!(

@@ -218,10 +218,10 @@ pub(crate) struct Reader<'a> {
     pub(crate) was_removed: &'a dyn Fn(&GraphDefinition) -> bool,
 }
 
-impl<'a> Reader<'a> {
+impl Reader<'_> {
     #[cfg(test)]
-    pub(crate) fn knowing(known: &'a [String]) -> Self {
-        Self { limits: Limits::default(), known, now: WallTime(0), records_params: true, was_removed: &|_| false }
+    pub(crate) fn knowing(known: &[String]) -> Reader<'_> {
+        Reader { limits: Limits::default(), known, now: WallTime(0), records_params: true, was_removed: &|_| false }
     }
 
     /// Parses and validates a graph. On failure, returns all errors, including unknown tools.

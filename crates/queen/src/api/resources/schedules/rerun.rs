@@ -7,7 +7,7 @@ use antfarm_api::view;
 use antfarm_api::views::{PastRun, Reruns, ScheduledAs};
 use antfarm_calendar::Calendar;
 use antfarm_model::{ScheduledTime, WallTime};
-use antfarm_scheduler::{Command, GraphRecord, Reply, Rule, RunKind, RunOutcome, ScheduleCommand, ScheduleRecord};
+use antfarm_scheduler::{Command, GraphRecord, Reply, Rule, Run, RunKind, RunOutcome, ScheduleCommand, ScheduleRecord};
 use axum::Json;
 use axum::extract::Path;
 use bytes::Bytes;
@@ -28,21 +28,27 @@ pub(crate) async fn rerun(api: Api, Path(id): Path<String>, _: NoQuery, body: By
     // The history also has the times of an earlier timing.
     let started = record.history().filter(|entry| entry.kind != RunKind::Manual).map(|entry| entry.times.first);
     let started: Vec<WallTime> = started.filter(|time| range.contains(time)).collect();
-    let triggered = api.triggered_runs(&record, &calendar);
+    let triggers = record.manual_runs().filter_map(|(run, repeats)| repeats.is_none().then_some(run));
+    let triggers: Vec<Run> = triggers.collect();
     let (first, last) = (*range.start(), *range.end());
+    let own = calendar.clone();
     let list = move || {
-        let mut times: BTreeSet<ScheduledTime> = past_times(&calendar, range, now)?.into_iter().collect();
-        times.extend(started.into_iter().map(|time| calendar.localize(time)));
+        let mut times: BTreeSet<ScheduledTime> = past_times(&own, range, now)?.into_iter().collect();
+        times.extend(started.into_iter().map(|time| own.localize(time)));
         Ok::<_, Problem>(times)
     };
     let mut runs = Vec::new();
     for time in api.shared.env.blocking(list).await? {
-        runs.extend(api.past_run(&record, time).await?.map(|run| (time, run)));
+        let run = Run { time: time.at, kind: RunKind::Scheduled };
+        runs.extend(api.past_run(&record, time, run).await?.map(|run| (time, run)));
     }
     // A trigger's time has milliseconds. Without them, it matches if nothing else does.
-    let is_exact = !runs.is_empty() || triggered.iter().any(|(time, _)| (first..=last).contains(&time.at));
+    let is_exact = !runs.is_empty() || triggers.iter().any(|run| (first..=last).contains(&run.time));
     let rounded = |at: WallTime| if is_exact { at } else { WallTime(at.0 - at.0 % 1_000) };
-    runs.extend(triggered.into_iter().filter(|(time, _)| (first..=last).contains(&rounded(time.at))));
+    for run in triggers.into_iter().filter(|run| (first..=last).contains(&rounded(run.time))) {
+        let time = calendar.localize(run.time);
+        runs.extend(api.past_run(&record, time, run).await?.map(|run| (time, run)));
+    }
     runs.sort_by_key(|(time, _)| time.at);
     match &mut runs[..] {
         _ if request.list_only => {}
@@ -65,23 +71,16 @@ impl Api {
         Some(view!(ScheduledAs { id, time: time.to_string() }))
     }
 
-    /// The manual runs whose graphs are still there, except those that repeat another time.
-    fn triggered_runs(&self, record: &ScheduleRecord, calendar: &Calendar) -> Vec<(ScheduledTime, PastRun)> {
-        self.shared.replica.read(|state| {
-            let runs = record.manual_runs().filter(|(_, repeats)| repeats.is_none()).filter_map(|(run, _)| {
-                let (id, time) = (run.graph_id(record.definition()), calendar.localize(run.time));
-                let graph = state.graph_named(id.as_str()).filter(|it| state.schedule_of(it.no).is_some())?;
-                let (state, run) = (graph.state().as_str().to_owned(), Some(graph.run()));
-                Some((time, view!(PastRun { time: time.local_time(), graph: id.to_string(), state, run })))
-            });
-            runs.collect()
-        })
-    }
-
-    /// The latest graph for a scheduled time; `None` if the time has had none.
-    async fn past_run(&self, record: &ScheduleRecord, time: ScheduledTime) -> Result<Option<PastRun>, Problem> {
+    /// The latest graph with the dates of a run; `None` if it has had none.
+    async fn past_run(
+        &self,
+        record: &ScheduleRecord,
+        time: ScheduledTime,
+        run: Run,
+    ) -> Result<Option<PastRun>, Problem> {
         let repeat = record.repeat_of(time.at);
-        let id = repeat.map_or_else(|| record.definition().run_id(time.at), |run| run.graph_id(record.definition()));
+        let latest = repeat.unwrap_or(run);
+        let id = latest.graph_id(record.definition());
         let view = |state: &str, run| {
             Some(view!(PastRun { time: time.local_time(), graph: id.to_string(), state: state.to_owned(), run }))
         };
@@ -91,7 +90,7 @@ impl Api {
         });
         if let Some((state, run)) = current {
             return Ok(view(state.as_str(), Some(run)));
-        } else if repeat.is_some_and(|repeat| record.queue().any(|queued| queued == repeat)) {
+        } else if latest.kind == RunKind::Manual && record.queue().any(|queued| queued == latest) {
             return Ok(view("queued", None));
         }
         let remembered = record.history().rev().find_map(|entry| match &entry.outcome {
@@ -145,7 +144,13 @@ impl Api {
         if request.options.dry_run || run.state == "queued" {
             return Ok(());
         }
-        if !request.repeat_all {
+        if record.had_params(time.at) {
+            return Err(Problem::conflict(format!(
+                "{} has been archived or removed with the parameters of its trigger, so it cannot be repeated; \
+                 `antfarm schedule trigger --param` starts a run with today's dates",
+                run.graph
+            )));
+        } else if !request.repeat_all {
             let PastRun { graph, state, .. } = run;
             let detail = format!(
                 "{graph} ({state}) has been archived or removed, so all its nodes would run again, including irrevocable \

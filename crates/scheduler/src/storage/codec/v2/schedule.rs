@@ -93,7 +93,7 @@ frozen! { enum PauseV2 for Pause { None, Requested, Restore } }
 frozen! { enum RunKindV2 for RunKind { Scheduled, Backfill, Manual } }
 frozen! { enum SkipReasonV2 for SkipReason { Overlap, QueueFull, Missed, Paused, Restored } }
 frozen! { struct RunV2 for Run { time: u64, kind: RunKindV2 } }
-frozen! { struct TriggerV2 for Trigger { request: u64, time: u64 } except repeats }
+frozen! { struct TriggerV2 for Trigger { request: u64, time: u64 } except repeats, has_params }
 frozen! { struct QueuedV2 for Queued { run: RunV2, after: u64 } except params }
 frozen! { struct TimesV2 for Times { first: u64, last: u64, count: u64, is_exact: bool } }
 frozen! { struct RunRecordV2 for RunRecord { times: TimesV2, kind: RunKindV2, outcome: RunOutcomeV2 } }

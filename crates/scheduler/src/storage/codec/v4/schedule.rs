@@ -8,7 +8,7 @@ use crate::storage::codec::v2::schedule::{NextV2, PauseV2, RunRecordV2, RunTotal
 
 pub(super) type ParamsV4 = Vec<(Arc<str>, Arc<str>)>;
 
-frozen! { struct TriggerV4 for Trigger { request: u64, time: u64, repeats: Option<u64> } }
+frozen! { struct TriggerV4 for Trigger { request: u64, time: u64, repeats: Option<u64>, has_params: bool } }
 frozen! { struct QueuedV4 for Queued { run: RunV2, after: u64, params: ParamsV4 } }
 
 frozen! {

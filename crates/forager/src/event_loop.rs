@@ -125,7 +125,8 @@ impl EventLoop {
             }
         }
         self.cluster.close(&mut inboxes.events).await;
-        let releasable = self.logs.close(is_handover).await;
+        let hurry = self.shutdown.until_forced(&mut inboxes.shutdown_requests);
+        let releasable = self.logs.close(is_handover, hurry).await;
         if result.is_ok() && is_handover && !releasable.is_empty() {
             self.attempts.keeper().forget(releasable);
         }

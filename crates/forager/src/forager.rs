@@ -101,7 +101,10 @@ impl Forager {
         config.check_with_options(&options)?;
         let dialer = session::Dialer::new(&env, net, &config, &options);
         let dialer = dialer.map_err(|error| system("loading the TLS files", io::Error::other(error)))?;
-        let (store, hides_credentials) = (files::open_store(&env, &options)?, options.hides_store_credentials());
+        let (store, withheld) = (files::open_store(&env, &options)?, options.withheld_variables());
+        if !withheld.is_empty() {
+            tracing::info!(variables = withheld.join(", "), "programs do not inherit the store's credentials");
+        }
         let data =
             std::path::absolute(&config.data_dir).map_err(|source| system("resolving the data directory", source))?;
         let data_lock = DataFolderLock::acquire(disk.as_ref(), &data)?;
@@ -110,7 +113,7 @@ impl Forager {
         let binding = BindingFile::open(Arc::clone(&disk), data.join("cluster"))?;
         let former = journaled.registered.as_ref().map(|registered| registered.incarnation);
         let identity = Identity::new(journaled.registered.take(), env.random(), Arc::clone(&host.boot_id));
-        let found = keeper::find(&env, &host.keeper, &data, hides_credentials).await?;
+        let found = keeper::find(&env, &host.keeper, &data, &withheld).await?;
         if let (None, Some(cgroup)) = (&found, &options.cgroup) {
             AttemptGroup::clear_all(cgroup).await?;
         }
@@ -137,7 +140,7 @@ impl Forager {
             env: env.clone(),
             keeper_kind: host.keeper.clone(),
             data,
-            hides_credentials,
+            withheld,
             cgroup: options.cgroup.clone(),
             worker_limits: options.workers.limits(config.slots, options.resources.amounts()),
             memory_budget: options.memory_budget(),

@@ -25,6 +25,7 @@ use antfarm_env::Env;
 use antfarm_model::Namespace;
 use antfarm_protocol::AttemptRef;
 use antfarm_storage::Disk;
+use futures_util::future::{OptionFuture, join};
 use tokio::sync::{Notify, mpsc, oneshot};
 
 use crate::attempt::{AttemptEvent, AttemptEvents, Log, LogRequest, Slice};
@@ -39,7 +40,7 @@ const MAX_READS: usize = 64;
 /// The longest interval between checks for expired logs and for a shortage of inodes.
 const EXPIRY_INTERVAL: Duration = Duration::from_secs(5);
 
-/// How long a stopping forager waits for its last logs to be written and uploaded.
+/// How long a stopping forager waits for its last logs to be written.
 const FLUSH_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The minimum interval between warnings about failed log writes or uploads.
@@ -173,13 +174,22 @@ impl LogStore {
         self.shared.unsaved().take_releasable()
     }
 
-    /// Writes and uploads the remaining logs, and returns the last attempts that the keeper may discard.
+    #[cfg(test)]
     pub(crate) async fn close(self) -> Vec<AttemptRef> {
+        self.finish(std::future::pending()).await
+    }
+
+    /// Writes and uploads the remaining logs, and returns the last attempts that the keeper may discard. Once `hurry`
+    /// returns, the uploads end with the time for the writes.
+    pub(crate) async fn finish(self, hurry: impl Future<Output = ()>) -> Vec<AttemptRef> {
         drop(self.reads);
         let deadline = tokio::time::Instant::now() + FLUSH_TIMEOUT;
-        if let Some(uploader) = self.uploader
-            && tokio::time::timeout_at(deadline, uploader.flush()).await != Ok(true)
-        {
+        let is_complete = tokio::select! {
+            biased;
+            is_complete = OptionFuture::from(self.uploader.map(Uploader::flush)) => is_complete.unwrap_or(true),
+            _ = join(hurry, tokio::time::sleep_until(deadline)) => false,
+        };
+        if !is_complete {
             tracing::warn!("some attempt logs are not in the object store; the next start uploads them");
         }
         if tokio::time::timeout_at(deadline, self.closed).await.is_err() {

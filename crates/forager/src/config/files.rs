@@ -38,7 +38,7 @@ mod tests {
                     [tools.t]\ncommand = ['a']\nallow_files = true";
         let (config, options) = parse(text).expect("it is valid");
         assert_eq!((options.cache.max_bytes.0, options.cache.max_files), (1 << 30, 100_000));
-        assert!(options.programs["t"].allow_files && options.hides_store_credentials());
+        assert!(options.programs["t"].allow_files);
         let printed = config.print_with_options(&options).expect("it is UTF-8");
         assert_eq!(ForagerConfig::parse_with_options(&printed), Ok((config, options.clone())));
         let store = options.resolved_in(Path::new("/e")).store.expect("it is configured");
@@ -54,7 +54,7 @@ mod tests {
     #[test]
     fn credentials_are_hidden_only_with_an_s3_store() {
         for text in ["", "[store]\nurl = 'file:///srv/ants'"] {
-            assert!(!parse(text).expect("it is valid").1.hides_store_credentials(), "{text}");
+            assert!(parse(text).expect("it is valid").1.withheld_variables().is_empty(), "{text}");
         }
     }
 

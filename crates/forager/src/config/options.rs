@@ -170,9 +170,9 @@ impl ForagerOptions {
         }
     }
 
-    /// Whether programs must not inherit the environment variables from which the store gets its credentials.
-    pub(crate) fn hides_store_credentials(&self) -> bool {
-        self.store.as_ref().is_some_and(StoreConfig::is_s3)
+    /// The environment variables from which the store gets its credentials. Programs must not inherit them.
+    pub(crate) fn withheld_variables(&self) -> Vec<&'static str> {
+        self.store.as_ref().map(StoreConfig::credential_variables).unwrap_or_default()
     }
 
     /// The directories that `append` may write to, or `None` if it may write anywhere.

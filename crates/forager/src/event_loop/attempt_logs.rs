@@ -86,11 +86,11 @@ impl AttemptLogs {
 
     /// Writes the remaining logs, and returns the attempts that the keeper may now discard. A handover leaves the uploads
     /// to the next forager process, because leases are not renewed in between.
-    pub(super) async fn close(mut self, is_handover: bool) -> Vec<AttemptRef> {
+    pub(super) async fn close(mut self, is_handover: bool, hurry: impl Future<Output = ()>) -> Vec<AttemptRef> {
         if is_handover {
             self.store.stop_uploads();
         }
-        self.store.close().await
+        self.store.finish(hurry).await
     }
 }
 

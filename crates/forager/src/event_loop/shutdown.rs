@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use antfarm_storage::StorageError;
+use tokio::sync::mpsc;
 
 use super::attempts::Attempts;
 use super::cluster::Cluster;
@@ -39,6 +40,14 @@ impl Shutdown {
 
     pub(super) fn is_handover(&self) -> bool {
         self.request == Some(ShutdownRequest::HandOver)
+    }
+
+    /// Returns once the shutdown is more than a drain.
+    pub(super) async fn until_forced(&self, requests: &mut mpsc::Receiver<ShutdownRequest>) {
+        let mut request = self.request;
+        while request == Some(ShutdownRequest::Drain) {
+            request = requests.recv().await;
+        }
     }
 
     pub(super) fn due_in(&self, monotonic: Duration) -> Option<Duration> {

@@ -7,6 +7,7 @@ use antfarm_model::StoreMarker;
 use antfarm_protocol::{ForagerStore, StoreStatus};
 use antfarm_store::Store;
 use tokio::sync::{mpsc, watch};
+use tokio::time::{sleep, timeout};
 
 use super::FilesEvent;
 use super::transfer::{Meter, shortened};
@@ -121,12 +122,16 @@ async fn follow(
             let Some(marker) = marker else { return std::future::pending().await };
             let mut retry_interval = MIN_RETRY_INTERVAL;
             loop {
-                let report = check(store.as_ref(), marker).await;
+                let is_verified = finding.borrow().is_verified;
+                let report = check(store.as_ref(), marker, is_verified).await;
                 let is_settled = matches!(report.status, StoreStatus::Same | StoreStatus::Unconfigured);
                 if publish(&finding, &expected, &report) {
                     let _ = events.send(FilesEvent::StoreChecked(report)).await; // the event loop may have exited
                 }
-                tokio::time::sleep(if is_settled { CHECK_INTERVAL } else { retry_interval }).await;
+                match store.as_ref().filter(|_| is_settled) {
+                    Some(store) => drop(timeout(CHECK_INTERVAL, store.until_write_fails()).await),
+                    None => sleep(if is_settled { CHECK_INTERVAL } else { retry_interval }).await,
+                }
                 retry_interval =
                     if is_settled { MIN_RETRY_INTERVAL } else { MAX_RETRY_INTERVAL.min(2 * retry_interval) };
             }
@@ -141,10 +146,14 @@ async fn follow(
     }
 }
 
-async fn check(store: Option<&Store>, marker: StoreMarker) -> ForagerStore {
+/// A store that refuses writes counts as unreachable, once it is verified. The leader then keeps waiting for logs.
+async fn check(store: Option<&Store>, marker: StoreMarker, is_verified: bool) -> ForagerStore {
     let (status, detail) = match store {
         None => (StoreStatus::Unconfigured, "the forager's configuration has no `store.url`".to_owned()),
         Some(store) => match store.has_marker(marker).await {
+            Ok(true) if is_verified && let Some(error) = store.write_error() => {
+                (StoreStatus::Unreachable, error.to_string())
+            }
             Ok(true) => (StoreStatus::Same, store.url().to_owned()),
             Ok(false) => (StoreStatus::Different, format!("{} does not have the cluster's marker", store.url())),
             Err(error) => (StoreStatus::Unreachable, error.to_string()),

@@ -49,8 +49,8 @@ pub(crate) struct Context {
     pub(crate) keeper_kind: KeeperKind,
     /// The forager's data directory.
     pub(crate) data: PathBuf,
-    /// Whether the keeper and programs must not inherit the object store's credentials.
-    pub(crate) hides_credentials: bool,
+    /// The variables with the object store's credentials, which the keeper and programs must not inherit.
+    pub(crate) withheld: Vec<&'static str>,
     /// The cgroup that holds the groups of attempts.
     pub(crate) cgroup: Option<PathBuf>,
     pub(crate) worker_limits: WorkerLimits,

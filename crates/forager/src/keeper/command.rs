@@ -36,14 +36,14 @@ impl KeeperCommand {
     /// Starts the keeper of a data directory, with its standard error redirected to `log`.
     ///
     /// The keeper starts in the caller's process group, because a group leader could not call `setsid`.
-    pub(super) fn spawn(&self, data: &Path, log: File, hides_credentials: bool) -> Result<Child, KeeperError> {
+    pub(super) fn spawn(&self, data: &Path, log: File, withheld: &[&str]) -> Result<Child, KeeperError> {
         let mut command = Command::new(&self.program);
         command.arg0(NAME).args(["keeper", "--data"]).arg(data);
         if let Some(process) = self.exit_with {
             command.arg("--exit-with").arg(process.to_string());
         }
         command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(log).env_remove("ANTFARM_TOKEN");
-        for (name, _) in std::env::vars_os().filter(|(name, _)| is_withheld(name, hides_credentials)) {
+        for (name, _) in std::env::vars_os().filter(|(name, _)| is_withheld(name, withheld)) {
             command.env_remove(name);
         }
         command.spawn().map_err(|source| KeeperError::Program { program: self.program.clone(), source })

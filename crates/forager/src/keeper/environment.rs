@@ -37,10 +37,9 @@ const OWN_ENTRIES: [&str; 11] =
 
 /// The base environment of programs: that of this process, without withheld and `ANTFARM_` variables, and with a `HOME`
 /// that they can write to without harm.
-pub(super) fn for_programs(data: &Path, hides_credentials: bool) -> Environment {
-    let is_inherited = |name: &OsStr| {
-        name != "HOME" && !name.as_bytes().starts_with(b"ANTFARM_") && !is_withheld(name, hides_credentials)
-    };
+pub(super) fn for_programs(data: &Path, withheld: &[&str]) -> Environment {
+    let is_inherited =
+        |name: &OsStr| name != "HOME" && !name.as_bytes().starts_with(b"ANTFARM_") && !is_withheld(name, withheld);
     let all = std::env::vars_os().filter(|(name, _)| is_inherited(name)).chain([("HOME".into(), home(data).into())]);
     // No variable is dropped here, because a process environment cannot contain a NUL.
     let text = |text: OsString| CString::new(text.into_vec()).ok();
@@ -48,10 +47,8 @@ pub(super) fn for_programs(data: &Path, hides_credentials: bool) -> Environment 
 }
 
 /// Whether neither the keeper nor programs may inherit this variable.
-pub(super) fn is_withheld(name: &OsStr, hides_credentials: bool) -> bool {
-    name.to_str().is_some_and(|name| {
-        SERVICE_VARIABLES.contains(&name) || hides_credentials && antfarm_store::is_credential_variable(name)
-    })
+pub(super) fn is_withheld(name: &OsStr, withheld: &[&str]) -> bool {
+    name.to_str().is_some_and(|name| SERVICE_VARIABLES.contains(&name) || withheld.contains(&name))
 }
 
 fn home(data: &Path) -> PathBuf {

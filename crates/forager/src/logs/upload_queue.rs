@@ -90,6 +90,10 @@ impl UploadQueue {
         }
     }
 
+    pub(super) fn len(&self) -> usize {
+        self.finals.len() + self.checkpoints.len()
+    }
+
     pub(super) fn is_empty(&self) -> bool {
         self.finals.is_empty() && self.checkpoints.is_empty()
     }

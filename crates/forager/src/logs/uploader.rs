@@ -28,6 +28,9 @@ const CHECKPOINT_INTERVAL: Duration = Duration::from_secs(10);
 const MIN_BACKOFF: Duration = Duration::from_millis(250);
 const MAX_BACKOFF: Duration = Duration::from_secs(5);
 
+/// A flush ends after this long without a finished upload.
+const STALL_TIMEOUT: Duration = Duration::from_secs(3);
+
 /// Where logs are uploaded to.
 pub(crate) struct Destination {
     pub(crate) store: Store,
@@ -77,10 +80,20 @@ impl Uploader {
         self.uploads.has_work.notify_one();
     }
 
-    /// Uploads all waiting logs. Returns false after the first failure.
-    pub(super) async fn flush(self) -> bool {
+    /// Uploads the waiting logs for as long as that makes progress. Returns whether none is left.
+    pub(super) async fn flush(mut self) -> bool {
         self.uploads.flush_requested.notify_one();
-        self.flushed.await.unwrap_or(false)
+        let mut before = self.uploads.queue().len();
+        loop {
+            if let Ok(is_complete) = tokio::time::timeout(STALL_TIMEOUT, &mut self.flushed).await {
+                return is_complete.unwrap_or(false);
+            }
+            let left = self.uploads.queue().len();
+            if std::mem::replace(&mut before, left) == left {
+                return false;
+            }
+            tracing::info!(left, "uploading attempt logs before stopping");
+        }
     }
 }
 
@@ -112,13 +125,15 @@ impl Uploads {
                 () = tokio::time::sleep_until(if is_idle { checkpoints_at } else { Instant::now() + backoff }) => {}
             }
         }
-        let mut is_complete = true;
-        while is_complete && !self.queue().is_empty() {
+        while !self.queue().is_empty() {
             self.queue().release_checkpoints();
-            is_complete = self.upload_batch().await.is_ok();
+            let before = self.queue().len();
+            if self.upload_batch().await.is_err() && self.queue().len() == before {
+                break;
+            }
         }
         self.mark_progress().await;
-        is_complete
+        self.queue().is_empty()
     }
 
     /// Queues the logs that were saved, but perhaps not uploaded, before this task started.

@@ -85,7 +85,7 @@ impl Harness {
             env: env.clone(),
             keeper_kind: KeeperCommand { program: antfarm_testkit::binary().to_owned(), exit_with }.into(),
             data: data.clone(),
-            hides_credentials: false,
+            withheld: Vec::new(),
             cgroup: None,
             worker_limits: WorkerLimits::default(),
             memory_budget: None,

@@ -93,7 +93,7 @@ pub(crate) async fn find(
     env: &Env,
     keeper_kind: &KeeperKind,
     data: &Path,
-    hides_credentials: bool,
+    withheld: &[&str],
 ) -> Result<Option<Connection>, KeeperError> {
     if let KeeperKind::Simulated(keeper) = keeper_kind {
         return Ok(attach_simulated(env, keeper).await);
@@ -105,7 +105,7 @@ pub(crate) async fn find(
     let mut backoff = process::Backoff::new();
     for _ in 0..ATTACH_TRIES {
         let Some(stream) = connect(&dir).await? else { return Ok(None) };
-        if let Some(connection) = attach_process(env, stream, data, hides_credentials).await? {
+        if let Some(connection) = attach_process(env, stream, data, withheld).await? {
             return Ok(replace_if_outdated(connection).await);
         }
         tokio::time::sleep(backoff.next()).await;
@@ -145,15 +145,14 @@ async fn start_process(context: &Context, command: &KeeperCommand) -> Result<Con
     let dir = context.data.join(KEEPER_DIR);
     create_private_dir(&dir)?;
     let log = dir.join(LOG);
-    let mut child = command.spawn(&context.data, open_log(&log, &dir)?, context.hides_credentials)?;
+    let mut child = command.spawn(&context.data, open_log(&log, &dir)?, &context.withheld)?;
     let attached = async {
         loop {
             // Check for an exit before connecting: if the child exited because another keeper has the lock, the
             // connection below reaches that keeper.
             let has_ended = child.try_wait().is_ok_and(|status| status.is_some());
             if let Some(stream) = connect(&dir).await?
-                && let Some(connection) =
-                    attach_process(&context.env, stream, &context.data, context.hides_credentials).await?
+                && let Some(connection) = attach_process(&context.env, stream, &context.data, &context.withheld).await?
             {
                 return Ok(connection);
             }
@@ -198,13 +197,13 @@ async fn attach_process(
     env: &Env,
     stream: UnixStream,
     data: &Path,
-    hides_credentials: bool,
+    withheld: &[&str],
 ) -> Result<Option<Connection>, KeeperError> {
     let peer = stream.peer_cred().ok().and_then(|peer| peer.pid()).and_then(|pid| u32::try_from(pid).ok());
     // Open the pidfd first. If the keeper then replies, it was alive at this point, so its pid was not reused.
     let keeper = peer.map_or(Ok(None), process::PinnedProcess::open);
     let keeper = keeper.map_err(|source| KeeperError::Kernel { what: "open a pidfd for the keeper", source })?;
-    let mut channel = send_attach(env, stream, environment::for_programs(data, hides_credentials))?;
+    let mut channel = send_attach(env, stream, environment::for_programs(data, withheld))?;
     let attached = tokio::time::timeout(ATTACH_TIMEOUT, read_inventory(&mut channel)).await;
     let handle = |pinned| Handle::Process { pinned, child: None };
     match (attached, keeper) {
@@ -263,7 +262,7 @@ mod tests {
             env,
             keeper_kind: KeeperCommand { program: "/nowhere".into(), exit_with: None }.into(),
             data: "/nowhere".into(),
-            hides_credentials: false,
+            withheld: Vec::new(),
             cgroup: None,
             worker_limits: WorkerLimits::default(),
             memory_budget: None,

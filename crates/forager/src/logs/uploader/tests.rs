@@ -178,3 +178,27 @@ async fn a_stop_uploads_the_last_logs_but_none_from_before_a_restore() {
     let stored = join_all([1, 2, 100, 101].map(|fence| machine.stored(fence))).await;
     assert_eq!(stored, [None, None, Some("before".to_owned()), Some("after".to_owned())]);
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_stop_uploads_a_backlog_for_as_long_as_the_store_makes_progress() {
+    for (delay, stored) in [(Duration::from_millis(100), 2_000), (Duration::from_hours(1), 0)] {
+        let machine = Machine::new();
+        machine.backend.set_delay(delay);
+        machine.backend.set_available(stored > 0);
+        let (logs, began) = (machine.start(), Instant::now());
+        (1..=2_000).for_each(|fence| logs.save(attempt(fence), log("text"), Stage::Succeeded));
+        logs.close().await;
+        assert_eq!(machine.backend.keys().len(), stored);
+        assert_eq!(began.elapsed() > 2 * STALL_TIMEOUT, stored > 0, "it took {:?}", began.elapsed());
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_forced_stop_does_not_wait_for_a_backlog() {
+    let machine = Machine::new();
+    machine.backend.set_delay(Duration::from_millis(100));
+    let (logs, began) = (machine.start(), Instant::now());
+    (1..=2_000).for_each(|fence| logs.save(attempt(fence), log("text"), Stage::Succeeded));
+    logs.finish(sleep(Duration::from_secs(5))).await;
+    assert!(began.elapsed().as_secs() == 5 && machine.backend.keys().len() < 2_000);
+}

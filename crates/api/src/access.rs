@@ -104,6 +104,7 @@ impl Operation {
             | Self::Scrub
             | Self::AcceptCluster
             | Self::AdoptStore
+            | Self::PreviewAdoption
             | Self::PreviewPrune
             | Self::PruneStore
             | Self::ListTokens

@@ -155,9 +155,10 @@ fn describe(operation: Operation, op: &mut Builder<'_>) {
         O::KeepBundle => op.json::<views::BundleView>(),
         O::ListFiles => op.page().json::<views::FilePage>(),
         O::ReadFile => op.query::<crate::requests::FileQuery>().query::<CommonQuery>().content(BYTES, &json!({})),
-        O::ShowStore => op.query::<CommonQuery>().json::<views::StoreView>(),
+        O::ShowStore => op.query::<crate::requests::StoreQuery>().query::<CommonQuery>().json::<views::StoreView>(),
         O::ListBackups => op.query::<CommonQuery>().json::<views::Backups>(),
-        O::AdoptStore => op.json::<views::StoreView>(),
+        O::AdoptStore => op.query::<crate::requests::AdoptQuery>().json::<views::StoreView>(),
+        O::PreviewAdoption => op.json::<views::Adoption>(),
         O::PreviewPrune => op.json::<views::InheritedView>(),
         O::PruneStore => op.body::<crate::requests::PruneRequest>().json::<views::NamespaceView>(),
     };

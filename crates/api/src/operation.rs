@@ -223,6 +223,8 @@ operations! {
     AcceptCluster: POST "/v1/cluster/accept",
     /// Plans the next run of a finished graph and starts it; a body is the graph's new document.
     StartRun: POST "/v1/graphs/{id}/runs",
-    /// Continues a past run with the schedule's current definition; a dry run lists the runs in a range.
+    /// Continues a past run with the schedule's current definition, or lists the runs in a range.
     RerunSchedule: POST "/v1/schedules/{id}/rerun",
+    /// Says what the cluster would lose by adopting the leader's store.
+    PreviewAdoption: GET "/v1/store/adopt",
 }

@@ -198,6 +198,28 @@ pub struct PruneRequest {
     pub force: bool,
 }
 
+/// The query of the store's status.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
+#[cfg_attr(test, derive(utoipa::IntoParams), into_params(parameter_in = Query))]
+#[serde(deny_unknown_fields, default)]
+#[non_exhaustive]
+pub struct StoreQuery {
+    /// Makes the leader read from its store and write to it first. Otherwise the latest results are returned.
+    #[cfg_attr(test, param(required = false))]
+    pub check: bool,
+}
+
+/// The query of an adoption.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
+#[cfg_attr(test, derive(utoipa::IntoParams), into_params(parameter_in = Query))]
+#[serde(deny_unknown_fields, default)]
+#[non_exhaustive]
+pub struct AdoptQuery {
+    /// Adopts the leader's store even if other queens or foragers still see the cluster's.
+    #[cfg_attr(test, param(required = false))]
+    pub force: bool,
+}
+
 /// The query parameter that routes accept in addition to their own parameters.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
 #[cfg_attr(test, derive(utoipa::IntoParams), into_params(parameter_in = Query))]

@@ -121,7 +121,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_queen_without_the_route_gets_no_upload_and_the_error_advises_an_upgrade() {
-        let (result, sent) = submit(&queen([absent(), absent()])).await;
+        let (result, sent) = submit(&queen([MockResponse::unknown_route(), MockResponse::unknown_route()])).await;
         assert!(result.expect_err("it is too old").to_string().contains("antfarm cluster upgrade"));
         assert_eq!(sent, "bundles/D/keep, store");
     }

@@ -1,7 +1,7 @@
 //! Requests about the cluster's object store.
 
 use antfarm_api::requests::PruneRequest;
-use antfarm_api::views::{InheritedView, NamespaceView, StoreView};
+use antfarm_api::views::{Adoption, InheritedView, NamespaceView, StoreView};
 use antfarm_api::{Operation, ProblemType};
 use hyper::Method;
 
@@ -16,12 +16,36 @@ impl Client {
         self.read(path(Operation::ShowStore, &[])).await.map_err(ClientError::or_unknown_route)
     }
 
-    /// Makes the store that the leader is configured with the cluster's store. No object is copied.
-    pub async fn adopt_store(&self) -> Result<StoreView, ClientError> {
-        self.ask(&Ask::change(Method::POST, Operation::AdoptStore.path()))
+    /// Like [`store`](Self::store), but the leader first reads from its store and writes to it, unless it is too old.
+    pub async fn check_store(&self) -> Result<StoreView, ClientError> {
+        match self.read(format!("{}?check=true", Operation::ShowStore.path())).await {
+            Err(error) if error.is_problem(ProblemType::BadRequest) => self.store().await,
+            result => result.map_err(ClientError::or_unknown_route),
+        }
+    }
+
+    /// Says what [`adopt_store`](Self::adopt_store) would lose.
+    pub async fn preview_adoption(&self) -> Result<Adoption, ClientError> {
+        self.open(&Ask::read(Operation::PreviewAdoption.path()))
             .await
             .map_err(ClientError::or_unknown_route)?
             .json()
+            .await
+    }
+
+    /// Makes the store that the leader is configured with the cluster's store. No object is copied. It is refused while
+    /// other queens or foragers still see the cluster's store, and the leader does not.
+    pub async fn adopt_store(&self) -> Result<StoreView, ClientError> {
+        self.adopt_at(Operation::AdoptStore.path().to_owned()).await
+    }
+
+    /// Like [`adopt_store`](Self::adopt_store), even if others still see the cluster's store.
+    pub async fn adopt_store_by_force(&self) -> Result<StoreView, ClientError> {
+        self.adopt_at(format!("{}?force=true", Operation::AdoptStore.path())).await
+    }
+
+    async fn adopt_at(&self, address: String) -> Result<StoreView, ClientError> {
+        self.ask(&Ask::change(Method::POST, address)).await.map_err(ClientError::or_unknown_route)?.json()
     }
 
     /// Lists the objects of other clusters in the store, such as the one that this cluster was restored from.

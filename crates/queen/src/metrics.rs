@@ -20,10 +20,10 @@ use antfarm_model::{CostClass, Epoch, Series, WallTime};
 use antfarm_replication::ElectionCause;
 use antfarm_replication::health::Flaw;
 use antfarm_scheduler::{Ending, InstanceState, RejectReason, RunOutcome, RunRecord, SkipReason};
-use antfarm_store::Usage;
+use antfarm_store::{Operation, Store, Usage};
 use axum::http::StatusCode;
 use prometheus::core::Collector;
-use prometheus::{Histogram, HistogramOpts, IntCounter, IntCounterVec, Opts, Registry};
+use prometheus::{Histogram, HistogramOpts, HistogramVec, IntCounter, IntCounterVec, Opts, Registry};
 
 use page::Page;
 
@@ -37,6 +37,9 @@ const NOT_LEADING: Epoch = Epoch(0);
 /// them.
 const LATENCY_BUCKETS: [f64; 14] =
     [0.000_25, 0.000_5, 0.001, 0.002_5, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 10.0];
+
+/// The same for requests to the object store.
+const STORE_BUCKETS: [f64; 6] = [0.01, 0.05, 0.25, 1.0, 5.0, 30.0];
 
 /// A cheap handle to the counters of one queen.
 #[derive(Debug, Clone, Default)]
@@ -72,6 +75,8 @@ struct Counters {
     deleted_bytes: IntCounter,
     archived: IntCounterVec,
     backup_failures: IntCounter,
+    store_errors: IntCounterVec,
+    store_requests: HistogramVec,
     assign_latency: Histogram,
     commit_latency: Histogram,
     registry: Registry,
@@ -102,7 +107,17 @@ impl Default for Counters {
         for verdict in ["true", "false", "error"] {
             verdicts.with_label_values(&[verdict]).reset();
         }
+        let store_errors = by_label("antfarm_store_errors_total", "operation", "Failed requests to the object store.");
+        let options = HistogramOpts::new("antfarm_store_request_seconds", "Duration of requests to the object store.");
+        let store_requests =
+            register(&registry, HistogramVec::new(options.buckets(STORE_BUCKETS.into()), &["operation"]));
+        for operation in Operation::ALL.map(Operation::as_str) {
+            store_errors.with_label_values(&[operation]).reset();
+            store_requests.with_label_values(&[operation]);
+        }
         Self {
+            store_errors,
+            store_requests,
             leader_epoch: AtomicU64::new(NOT_LEADING.0),
             assigned: AtomicU64::new(0),
             leader_changes: counter("antfarm_leader_changes_total", "Times this queen became leader."),
@@ -233,6 +248,16 @@ impl Metrics {
     /// Counts the files that a result committed.
     pub(crate) fn outputs_committed(&self, bytes: u64) {
         self.0.output_bytes.inc_by(bytes);
+    }
+
+    /// Counts and times each try of the store's requests.
+    pub(crate) fn observe_store(&self, store: Store) -> Store {
+        let counters = Arc::clone(&self.0);
+        store.observed(move |operation, took, has_succeeded| {
+            let labels = [operation.as_str()];
+            counters.store_requests.with_label_values(&labels).observe(took.as_secs_f64());
+            counters.store_errors.with_label_values(&labels).inc_by(u64::from(!has_succeeded));
+        })
     }
 
     pub(crate) fn files_kept(&self, bytes: u64) {

@@ -165,7 +165,7 @@ fn start_services(
             alarms: Alarms::default(),
             capacity: Capacity::new(env.clone(), replica.clone(), memory_bytes),
             settings: ClusterSettings::new(&config, &options),
-            store: StoreHandle::open(&options, &env, &faults),
+            store: StoreHandle::open(&options, &env, |store| metrics.observe_store(faults.store(store))),
             config,
             options,
             env: env.clone(),

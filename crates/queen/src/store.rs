@@ -9,10 +9,9 @@ use antfarm_env::Env;
 use antfarm_model::Name;
 use antfarm_protocol::{ForagerStore, StoreStatus, Transfer};
 use antfarm_scheduler::AttemptId;
-use antfarm_store::{ConfigError, Store};
+use antfarm_store::{ConfigError, Store, StoreError};
 
 use crate::config::QueenOptions;
-use crate::faults::Faults;
 pub(crate) use check::{Check, run};
 pub(crate) use reports::{ForagerReport, Reports, SharedReports};
 
@@ -29,8 +28,8 @@ pub(crate) struct StoreHandle {
 
 impl StoreHandle {
     /// Makes no request. An invalid configuration raises an alarm, and does not keep the queen from starting.
-    pub(crate) fn open(options: &QueenOptions, env: &Env, faults: &Faults) -> Self {
-        let opened = options.open_store(env).map(|opened| opened.map(|store| faults.store(store)));
+    pub(crate) fn open(options: &QueenOptions, env: &Env, wrap: impl Fn(Store) -> Store) -> Self {
+        let opened = options.open_store(env).map(|opened| opened.map(&wrap));
         let (status, detail) = match &opened {
             None => (StoreStatus::Unconfigured, check::UNCONFIGURED.to_owned()),
             Some(Ok(store)) => (StoreStatus::Unreachable, format!("{} has not responded yet", store.url())),
@@ -38,7 +37,7 @@ impl StoreHandle {
         };
         Self {
             opened,
-            backups: options.open_backup_store(env).map(|store| faults.store(store)),
+            backups: options.open_backup_store(env).map(&wrap),
             latest: Mutex::new(Check { marker: None, status, detail }),
             reports: Mutex::default(),
         }
@@ -82,6 +81,15 @@ impl StoreHandle {
     pub(crate) fn with_reports<T: Default>(&self, f: impl FnOnce(&Reports) -> T) -> T {
         let reports = lock(&self.reports).upgrade();
         reports.map(|reports| f(&reports.lock())).unwrap_or_default()
+    }
+
+    /// Publishes the outcome of a write of the leader, for the alarm and the status. Returns whether it succeeded.
+    pub(crate) fn record_write(&self, result: Result<(), StoreError>) -> bool {
+        let (reports, is_written) = (lock(&self.reports).upgrade(), result.is_ok());
+        if let Some(reports) = reports {
+            reports.lock().write_error = result.err().map(|error| error.to_string());
+        }
+        is_written
     }
 
     /// Starts the reports of a new leadership. They are visible until the returned value is dropped.

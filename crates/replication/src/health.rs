@@ -126,6 +126,13 @@ impl Health {
         self.state().received.values().any(|(report, _)| report.failing.contains_key(&check))
     }
 
+    /// The running peers whose latest reports do not have `check` as failing.
+    pub fn passing_peers(&self, check: Check) -> Vec<MemberId> {
+        let state = self.state();
+        let running = state.received.iter().filter(|(id, _)| state.assessment.members.contains_key(id));
+        running.filter(|(_, (report, _))| !report.failing.contains_key(&check)).map(|(id, _)| *id).collect()
+    }
+
     /// The latest conclusions.
     pub fn assessment(&self) -> Assessment {
         self.state().assessment.clone()

@@ -34,6 +34,23 @@ impl StoreView {
     }
 }
 
+/// What changes if the cluster adopts the leader's store.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[non_exhaustive]
+pub struct Adoption {
+    /// The queens and foragers that still see the cluster's store, if the leader does not. An adoption then needs `force`.
+    pub seen_by: Vec<String>,
+    /// The number of graphs whose outputs the leader's store lacks.
+    pub lost_graphs: u64,
+    /// The number of kept automatic backups that the leader does not find.
+    pub lost_backups: u64,
+    /// Whether the leader does not find the current archive, which would be given up.
+    pub loses_archive: bool,
+    /// Whether the leader finds an archive that an earlier adoption gave up, which would be used again.
+    pub regains_archive: bool,
+}
+
 /// Whether a forager can use the cluster's store.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema), schema(as = ForagerStore))]

@@ -1,5 +1,6 @@
 //! `antfarm store`: the commands for the object store that holds outputs and logs.
 
+mod adopt;
 mod prune;
 
 use antfarm_client::api::StoreStatus;
@@ -24,42 +25,28 @@ pub(crate) struct Store {
 #[derive(Debug, Subcommand)]
 enum Command {
     Status(Status),
-    Adopt(Adopt),
+    Adopt(adopt::Adopt),
     Prune(prune::Prune),
 }
 
 /// Show whether the leader and the foragers can use the store
 ///
 /// Each process looks for the cluster's marker in its own `store.url`. Only a forager that finds it gets nodes with
-/// inputs or outputs. Also shows the bundles, which the queens hold themselves.
+/// inputs or outputs. The leader also tries a write, and a forager reports one that has failed. Also shows the bundles, which the queens hold themselves.
 #[derive(Debug, Args)]
 #[command(after_long_help = include_str!("../help/store-status.txt"))]
 struct Status;
-
-/// Make the leader's store the cluster's store
-///
-/// Use this after pointing `store.url` at an empty store on purpose. It writes a new marker there, and copies nothing:
-/// outputs and logs that are only in the previous store are gone for this cluster. To move a store, copy all its objects
-/// instead, which needs no adoption.
-#[derive(Debug, Args)]
-#[command(after_long_help = include_str!("../help/store-adopt.txt"))]
-struct Adopt;
 
 impl Store {
     pub(crate) fn run(&self, global: &Global, console: &Console) -> anyhow::Result<Exit> {
         connection::with(global, async |client| match &self.command {
             Command::Status(Status) => {
-                let store = client.store().await?;
+                let store = client.check_store().await?;
                 console.result(&store, || summary(&store))?;
                 console.hint(advice(&store));
                 Ok(Exit::Done)
             }
-            Command::Adopt(Adopt) => {
-                let store = client.adopt_store().await?;
-                console.result(&store, || format!("the cluster's store is now {}\n", or_dash(store.url.as_ref())))?;
-                console.hint("`antfarm store status` shows which foragers have found it");
-                Ok(Exit::Done)
-            }
+            Command::Adopt(adopt) => adopt.run(&client, console).await,
             Command::Prune(prune) => prune.run(&client, console).await,
         })
     }

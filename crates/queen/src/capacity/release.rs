@@ -45,6 +45,12 @@ impl Capacity {
         self.accounting().released.count
     }
 
+    /// Whether the state is well below the sizes that raise an alarm or hold a graph.
+    pub(crate) fn has_margin(&self) -> bool {
+        let accounting = self.accounting();
+        accounting.room_at(accounting.state_bytes()).is_none_or(has_margin)
+    }
+
     /// Releases graphs until the state is well below the sizes that raise an alarm or hold a graph. O(log n) unless it
     /// is not.
     pub(crate) fn keep_margin(&self, state: &State, now: Elapsed) {

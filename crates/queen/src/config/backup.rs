@@ -31,6 +31,9 @@ impl QueenOptions {
         own.region = self.backup_region.clone().or(own.region);
         own.credentials_file = self.backup_credentials_file.clone().or(own.credentials_file);
         own.ca = self.backup_ca.clone().or(own.ca);
+        own.virtual_hosted = self.backup_virtual_hosted.or(own.virtual_hosted);
+        own.kms_key_id = self.backup_kms_key_id.clone().or(own.kms_key_id);
+        own.proxy = self.backup_proxy.clone().or(own.proxy);
         Some(own)
     }
 
@@ -60,7 +63,7 @@ impl QueenOptions {
         let key = self.table().keys().find(|key| key.starts_with("backup."))?.clone();
         let Some(store) = self.backup_store() else { return Some(format!("{key} needs backup.url or store.url")) };
         let is_unused = self.backup_keep.is_some() && self.backup_every.is_none();
-        let invalid = store.check().err().map(|error| error.in_section("backup"));
+        let invalid = store.error_in("backup");
         invalid.or_else(|| is_unused.then(|| "backup.keep needs backup.every".to_owned()))
     }
 }

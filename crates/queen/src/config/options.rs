@@ -116,6 +116,12 @@ pub struct QueenOptions {
     pub(super) backup_credentials_file: Option<PathBuf>,
     #[serde(rename = "backup.ca", skip_serializing_if = "Option::is_none")]
     pub(super) backup_ca: Option<PathBuf>,
+    #[serde(rename = "backup.virtual_hosted", skip_serializing_if = "Option::is_none")]
+    pub(super) backup_virtual_hosted: Option<bool>,
+    #[serde(rename = "backup.kms_key_id", skip_serializing_if = "Option::is_none")]
+    pub(super) backup_kms_key_id: Option<String>,
+    #[serde(rename = "backup.proxy", skip_serializing_if = "Option::is_none")]
+    pub(super) backup_proxy: Option<String>,
     // The keys of `[store]`, which `store` and `set_store` read and write together.
     #[serde(rename = "store.url", skip_serializing_if = "Option::is_none")]
     pub(super) store_url: Option<String>,
@@ -127,6 +133,12 @@ pub struct QueenOptions {
     pub(super) store_credentials_file: Option<PathBuf>,
     #[serde(rename = "store.ca", skip_serializing_if = "Option::is_none")]
     pub(super) store_ca: Option<PathBuf>,
+    #[serde(rename = "store.virtual_hosted", skip_serializing_if = "Option::is_none")]
+    pub(super) store_virtual_hosted: Option<bool>,
+    #[serde(rename = "store.kms_key_id", skip_serializing_if = "Option::is_none")]
+    pub(super) store_kms_key_id: Option<String>,
+    #[serde(rename = "store.proxy", skip_serializing_if = "Option::is_none")]
+    pub(super) store_proxy: Option<String>,
     #[serde(skip)]
     pub(super) store_backend: Option<InjectedBackend>,
 }

@@ -175,6 +175,9 @@ pub(super) const SETTINGS: &[Setting] = &[
     option("store.region", Unbounded, "Region of the S3 bucket."),
     option("store.credentials_file", Unbounded, "File with the S3 access key. Defaults to the usual AWS credentials."),
     option("store.ca", Unbounded, "PEM file of the CA certificates to trust for the S3 server."),
+    option("store.virtual_hosted", Unbounded, "Whether the bucket's name is part of the S3 server's host name."),
+    option("store.kms_key_id", Unbounded, "KMS key with which the S3 server encrypts new objects."),
+    option("store.proxy", Unbounded, "URL of an HTTP proxy through which to reach the S3 server."),
     option("backup.every", Span("1s", "30d"), "Interval between automatic backups. Unset takes none."),
     option("backup.keep", Number(1, 1_000), "Number of automatic backups to keep. Defaults to 24."),
     option(
@@ -198,6 +201,13 @@ pub(super) const SETTINGS: &[Setting] = &[
         Unbounded,
         "PEM file of the CAs to trust for backups. On the store's server, defaults to store.ca.",
     ),
+    option(
+        "backup.virtual_hosted",
+        Unbounded,
+        "Like store.virtual_hosted, which is the default on the store's server.",
+    ),
+    option("backup.kms_key_id", Unbounded, "Like store.kms_key_id, which is the default on the store's server."),
+    option("backup.proxy", Unbounded, "Like store.proxy, which is the default on the store's server."),
     option("tls.ca", Unbounded, "PEM file of the trusted CA certificates. Set ca, cert and key to turn TLS on."),
     option("tls.cert", Unbounded, "PEM file of this queen's certificate, followed by any intermediate certificates."),
     option("tls.key", Unbounded, "PEM file of this queen's private key."),

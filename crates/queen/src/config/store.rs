@@ -16,14 +16,20 @@ impl QueenOptions {
         store.region.clone_from(&self.store_region);
         store.credentials_file.clone_from(&self.store_credentials_file);
         store.ca.clone_from(&self.store_ca);
+        store.virtual_hosted = self.store_virtual_hosted;
+        store.kms_key_id.clone_from(&self.store_kms_key_id);
+        store.proxy.clone_from(&self.store_proxy);
         Some(store)
     }
 
     /// Replaces or removes the `[store]` section.
     pub fn set_store(&mut self, store: Option<StoreConfig>) {
-        (self.store_url, self.store_endpoint, self.store_region, self.store_credentials_file, self.store_ca) = store
-            .map(|store| (Some(store.url), store.endpoint, store.region, store.credentials_file, store.ca))
-            .unwrap_or_default();
+        self.store_url = store.as_ref().map(|store| store.url.clone());
+        let store = store.unwrap_or_else(|| StoreConfig::new(""));
+        (self.store_endpoint, self.store_region) = (store.endpoint, store.region);
+        (self.store_credentials_file, self.store_ca) = (store.credentials_file, store.ca);
+        (self.store_virtual_hosted, self.store_kms_key_id) = (store.virtual_hosted, store.kms_key_id);
+        self.store_proxy = store.proxy;
     }
 
     /// Makes the queen use `backend` instead of its `[store]`. For tests and simulations.
@@ -55,7 +61,7 @@ impl QueenOptions {
             let key = self.table().keys().find(|key| key.starts_with("store."))?.clone();
             return Some(format!("{key} needs store.url"));
         };
-        store.check().err().map(|error| error.to_string())
+        store.error_in("store")
     }
 }
 

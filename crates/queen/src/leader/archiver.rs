@@ -11,7 +11,7 @@ mod graphs;
 use std::sync::Arc;
 use std::time::Duration;
 
-use antfarm_model::{Elapsed, Namespace, Series, Span};
+use antfarm_model::{Elapsed, Name, Namespace, Series, Span};
 use antfarm_scheduler::{ArchiveCommand, State};
 use antfarm_store::{Archive, ArchiveError, Batch, StoreError};
 use tokio::sync::oneshot;
@@ -49,6 +49,8 @@ enum Stall {
     NoStore,
     #[error("this queen cannot use the cluster's store: {0}")]
     Unverified(String),
+    #[error("it waits up to an hour for the logs of forager {forager}: {error}")]
+    Logs { forager: Name, error: String },
     #[error(transparent)]
     Store(#[from] StoreError),
     #[error("{0}; all queens need the same store, and `antfarm store adopt` begins a new archive if it was lost")]

@@ -8,7 +8,7 @@ use std::time::Duration;
 use antfarm_model::StoreMarker;
 use antfarm_protocol::AttemptRef;
 use antfarm_scheduler::{AttemptId, Event, FilesCommand, InstanceState, Instances, Rule, State};
-use antfarm_store::{Heartbeat, Store, StoreError};
+use antfarm_store::Store;
 use tokio::sync::oneshot;
 use tokio::time::sleep;
 
@@ -47,9 +47,9 @@ impl StoreUpkeep {
         let (shared, own) = (context.shared.clone(), Arc::clone(&hints));
         context.shared.env.spawn(async move {
             let work = async {
-                establish_marker(&shared, &store, &reports).await;
+                establish_marker(&shared, &store).await;
                 tokio::join!(
-                    write_heartbeats(&shared, &store, &reports),
+                    write_heartbeats(&shared, &store),
                     follow_pins(&shared, &own),
                     sweeper::run(&shared, &store, &own, &reports)
                 );
@@ -116,12 +116,12 @@ fn is_committed(state: &State, id: AttemptId) -> bool {
 }
 
 /// Returns once the cluster has a marker. If it has none, this queen's store becomes the cluster's.
-async fn establish_marker(shared: &Shared, store: &Store, reports: &SharedReports) {
+async fn establish_marker(shared: &Shared, store: &Store) {
     let id = shared.env.random();
     while shared.replica.read(State::store_marker).is_none() {
         if let Some(namespace) = shared.replica.read(|state| state.namespace().filter(|_| state.follows(Rule::Files))) {
             let marker = StoreMarker { namespace, id };
-            if record_write(reports, store.write_marker(marker).await) {
+            if shared.store.record_write(store.write_marker(marker).await) {
                 let commands = vec![FilesCommand::SetStore { marker, replaces: None }.into()];
                 if matches!(shared.proposal_queue.propose(commands).await.as_deref(), Ok([Ok(_)])) {
                     return tracing::info!(url = store.url(), %namespace, "recorded the cluster's object store");
@@ -133,14 +133,10 @@ async fn establish_marker(shared: &Shared, store: &Store, reports: &SharedReport
 }
 
 /// Writes a heartbeat whenever one is due and the store has the cluster's marker. Never returns.
-async fn write_heartbeats(shared: &Shared, store: &Store, reports: &SharedReports) {
+async fn write_heartbeats(shared: &Shared, store: &Store) {
     loop {
         let is_written = match shared.store.latest().verified() {
-            Some(marker) => {
-                let inherited = shared.replica.read(State::inherited_namespaces);
-                let heartbeat = Heartbeat { wall_ms: shared.env.wall_ms(), inherited };
-                record_write(reports, store.write_heartbeat(marker.namespace, &heartbeat).await)
-            }
+            Some(marker) => shared.store.record_write(shared.write_heartbeat(store, marker).await),
             None => false,
         };
         sleep(if is_written { HEARTBEAT_INTERVAL } else { HEARTBEAT_RETRY }).await;
@@ -166,11 +162,4 @@ async fn follow_pins(shared: &Shared, hints: &Hints) {
         }
         before = now;
     }
-}
-
-/// Publishes a write's error for the alarm. Returns whether the write succeeded.
-fn record_write(reports: &SharedReports, result: Result<(), StoreError>) -> bool {
-    let is_written = result.is_ok();
-    reports.lock().write_error = result.err().map(|error| error.to_string());
-    is_written
 }

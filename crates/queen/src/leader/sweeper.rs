@@ -22,13 +22,23 @@ const MIN_PAUSE: Duration = Duration::from_secs(1);
 /// The maximum pause after a slow or failed sweep.
 const MAX_PAUSE: Duration = Duration::from_secs(30);
 
-/// Interval between sweeps without a hint. They find late uploads, for which no report may ever arrive.
-const IDLE_INTERVAL: Duration = Duration::from_mins(1);
+/// Interval between listings of all graphs, for each of their pages. They find late uploads, for which no report may
+/// ever arrive.
+const LIST_INTERVAL: Duration = Duration::from_mins(1);
+
+/// The number of names that S3 returns for one request.
+const GRAPHS_PER_PAGE: usize = 1_000;
+
+/// Maximum number of removed graphs that are remembered. Beyond it, a listing finds them.
+const MAX_REMOVED: usize = 1_024;
+
+/// Maximum number of graphs in one periodic examination. The next continues with older ones.
+const MAX_EXAMINED: usize = 1_024;
 
 /// How long after a hint its graph is examined once more, for uploads that were still under way.
 const RECHECK_AFTER: Duration = Duration::from_secs(30);
 
-/// The maximum interval between examinations of every graph with outputs. They begin with the leadership, and the first
+/// The maximum interval between examinations of the graphs with outputs. They begin with the leadership, and the first
 /// interval is [`RECHECK_AFTER`], because the previous leader's pending rechecks are lost.
 const MAX_FULL_INTERVAL: Duration = Duration::from_hours(1);
 
@@ -52,6 +62,7 @@ const LOOKUPS_PER_LOCK: usize = 1_024;
 pub(super) struct Hints {
     /// Only graphs that are in the state, which bounds the set during an outage.
     graphs: Mutex<BTreeSet<GraphNo>>,
+    removed: Mutex<BTreeSet<GraphNo>>,
     added: Notify,
 }
 
@@ -62,10 +73,17 @@ impl Hints {
         self.added.notify_one();
     }
 
-    /// Requests a sweep. Every sweep finds the removed graphs in its listing.
+    /// Requests a sweep that deletes a graph's objects.
     pub(super) fn removed(&self, graph: GraphNo) {
         self.graphs().remove(&graph);
+        let mut removed = self.removed_graphs();
+        let has_room = removed.len() < MAX_REMOVED;
+        removed.extend(has_room.then_some(graph));
         self.added.notify_one();
+    }
+
+    fn removed_graphs(&self) -> MutexGuard<'_, BTreeSet<GraphNo>> {
+        self.removed.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn graphs(&self) -> MutexGuard<'_, BTreeSet<GraphNo>> {
@@ -75,8 +93,9 @@ impl Hints {
 
 /// Sweeps after each hint and periodically, while this queen's store has the cluster's marker. Never returns.
 pub(super) async fn run(shared: &Shared, store: &Store, hints: &Hints, reports: &SharedReports) {
+    let (due, full_at, examined_from, list_at, pages) = Default::default();
     let mut sweeper =
-        Sweeper { shared, store, hints, due: BTreeMap::new(), full_at: Duration::ZERO, full_interval: RECHECK_AFTER };
+        Sweeper { shared, store, hints, due, full_at, full_interval: RECHECK_AFTER, examined_from, list_at, pages };
     let mut pause = MIN_PAUSE;
     loop {
         sleep(pause).await;
@@ -91,13 +110,14 @@ pub(super) async fn run(shared: &Shared, store: &Store, hints: &Hints, reports: 
         reports.lock().sweep_error = error.as_ref().map(ToString::to_string);
         if let Some(error) = error {
             tracing::warn!(%error, "cannot delete unneeded objects; retrying");
-            pause = (pause * 2).min(MAX_PAUSE);
+            // Only a listing finds the removed graphs again.
+            (pause, sweeper.list_at) = ((pause * 2).min(MAX_PAUSE), Duration::ZERO);
             continue;
         }
         let now = shared.env.monotonic();
         pause = now.saturating_sub(started_at).clamp(MIN_PAUSE, MAX_PAUSE);
-        let due_at = sweeper.due.values().copied().fold(sweeper.full_at, Duration::min);
-        let due_in = due_at.saturating_sub(now).min(IDLE_INTERVAL);
+        let due_at = sweeper.due.values().copied().fold(sweeper.full_at.min(sweeper.list_at), Duration::min);
+        let due_in = due_at.saturating_sub(now);
         let _ = timeout(due_in.saturating_sub(pause), hints.added.notified()).await; // either one starts a sweep
     }
 }
@@ -108,9 +128,14 @@ struct Sweeper<'a> {
     hints: &'a Hints,
     /// Graphs to examine without a new hint, each with the monotonic time at which that is due.
     due: BTreeMap<GraphNo, Duration>,
-    /// When every graph with outputs is due next.
+    /// When the next periodic examination is due.
     full_at: Duration,
     full_interval: Duration,
+    /// The oldest graph of the last periodic examination, if it left older ones out.
+    examined_from: Option<GraphNo>,
+    /// When the next listing of all graphs is due, and how many requests the last one took.
+    list_at: Duration,
+    pages: u32,
 }
 
 /// What a sweep does with a graph that has objects.
@@ -123,10 +148,18 @@ enum Step {
 impl Sweeper<'_> {
     /// Returns the first error. The graphs that were not swept stay due.
     async fn sweep(&mut self, namespace: Namespace) -> Result<(), StoreError> {
-        let listed = self.store.graphs(namespace).await?;
         let now = self.shared.env.monotonic();
+        let removed = std::mem::take(&mut *self.hints.removed_graphs());
+        // Looking for one graph's objects costs a request, as one page of the listing does.
+        let is_cheaper = removed.len() > self.pages as usize || removed.len() == MAX_REMOVED;
+        let listed =
+            if is_cheaper || self.list_at.min(self.full_at) <= now { Some(self.list(namespace).await?) } else { None };
         let hinted = std::mem::take(&mut *self.hints.graphs());
-        let steps = self.plan(&listed, &hinted, now);
+        let candidates = listed.unwrap_or_else(|| {
+            let due = self.due.iter().filter(|(_, at)| **at <= now).map(|(graph, _)| graph);
+            removed.iter().chain(&hinted).chain(due).copied().collect::<BTreeSet<_>>().into_iter().collect()
+        });
+        let steps = self.plan(&candidates, &hinted, now);
         let (shared, store) = (self.shared, self.store);
         let work: Vec<_> =
             steps.into_iter().map(|(graph, step)| sweep_graph(shared, store, namespace, graph, step)).collect();
@@ -144,7 +177,15 @@ impl Sweeper<'_> {
         errors.into_iter().next().map_or(Ok(()), Err)
     }
 
-    /// Chooses the graphs to sweep among those that have objects, and updates `due`.
+    /// The graphs that have objects. However many they are, periodic listings make about one request a minute.
+    async fn list(&mut self, namespace: Namespace) -> Result<Vec<GraphNo>, StoreError> {
+        let listed = self.store.graphs(namespace).await?;
+        self.pages = u32::try_from(listed.len() / GRAPHS_PER_PAGE + 1).unwrap_or(u32::MAX);
+        self.list_at = self.shared.env.monotonic() + MAX_FULL_INTERVAL.min(LIST_INTERVAL * self.pages);
+        Ok(listed)
+    }
+
+    /// Chooses the graphs to sweep among those that may have objects, and updates `due`.
     fn plan(&mut self, listed: &[GraphNo], hinted: &BTreeSet<GraphNo>, now: Duration) -> Vec<(GraphNo, Step)> {
         let (mut steps, mut with_outputs) = (Vec::new(), BTreeSet::new());
         for some in listed.chunks(LOOKUPS_PER_LOCK) {
@@ -161,7 +202,10 @@ impl Sweeper<'_> {
         if self.full_at <= now {
             self.full_at = now + self.full_interval;
             self.full_interval = MAX_FULL_INTERVAL.min(self.full_interval * FULL_INTERVAL_GROWTH);
-            for graph in &with_outputs {
+            let older = with_outputs.range(..self.examined_from.unwrap_or(GraphNo(u64::MAX)));
+            let chosen: Vec<_> = older.rev().take(MAX_EXAMINED).collect();
+            self.examined_from = chosen.last().filter(|last| with_outputs.first() != Some(last)).map(|last| **last);
+            for graph in chosen {
                 self.due.entry(*graph).or_insert(now); // a pending recheck must not happen early
             }
         }

@@ -6,7 +6,7 @@ use antfarm_model::{Namespace, StoreMarker};
 use antfarm_protocol::StoreStatus;
 use antfarm_replication::health;
 use antfarm_scheduler::{Rule, State};
-use antfarm_store::Store;
+use antfarm_store::{Heartbeat, Store, StoreError};
 use tokio::time::{sleep, timeout};
 
 use crate::shared::Shared;
@@ -75,6 +75,12 @@ impl Shared {
     pub(crate) async fn check_store(&self) -> (StoreStatus, String) {
         self.verify_store().await;
         self.store.status()
+    }
+
+    pub(crate) async fn write_heartbeat(&self, store: &Store, marker: StoreMarker) -> Result<(), StoreError> {
+        let heartbeat =
+            Heartbeat { wall_ms: self.env.wall_ms(), inherited: self.replica.read(State::inherited_namespaces) };
+        store.write_heartbeat(marker.namespace, &heartbeat).await
     }
 
     /// Returns the error once the store fails a check. It waits first, so a request that responds quickly causes none.

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard};
 
 use antfarm_model::{ForagerNo, Name, Span};
-use antfarm_protocol::{ForagerStore, Transfer};
+use antfarm_protocol::{ForagerStore, StoreStatus, Transfer};
 use antfarm_scheduler::AttemptId;
 
 /// Written by the leader's tasks, and read for alarms, metrics and API responses.
@@ -43,6 +43,15 @@ pub(crate) struct ForagerReport {
 }
 
 impl Reports {
+    /// The foragers that cannot read from the store or write to it, each with its name and its error.
+    pub(crate) fn failing_foragers(&self) -> Vec<(ForagerNo, Name, String)> {
+        let failing = self.foragers.iter().filter_map(|(no, one)| {
+            let store = one.store.as_ref().filter(|store| store.status == StoreStatus::Unreachable)?;
+            Some((*no, one.name.clone(), store.detail.clone()))
+        });
+        failing.collect()
+    }
+
     /// All transfers in progress, each with the name of its forager.
     pub(crate) fn transfers(&self) -> impl Iterator<Item = (&Name, &Transfer)> {
         self.foragers.values().flat_map(|one| one.transfers.values().map(|transfer| (&one.name, transfer)))

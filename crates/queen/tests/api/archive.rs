@@ -6,6 +6,7 @@ use std::time::Duration;
 use antfarm_api::AlarmName;
 use antfarm_api::requests::Page;
 use antfarm_model::{FeatureLevel, Span, TokenRole};
+use antfarm_protocol::StoreStatus;
 use antfarm_scheduler::State;
 use antfarm_store::{Backend as _, Log, MemoryBackend};
 use axum::http::Request;
@@ -254,6 +255,56 @@ async fn a_lost_archive_stalls_until_the_store_is_adopted() {
     assert_refused(get(&cluster, 1, "/v1/graphs/lost").await, "not-found", "lacks the object").await;
     cluster.client().adopt_store().await.expect("it is available");
     assert_eq!(archived(&cluster).await, ["g@2"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_adoption_previews_its_loss_is_refused_while_others_see_the_store_and_can_be_undone() {
+    let (mut cluster, backend) = start(1, &LONG_LEASE).await;
+    finish(&cluster, "old").await;
+    archived(&cluster).await;
+    let switch = async |cluster: &mut Cluster, to: &MemoryBackend| {
+        cluster.stop(1).await;
+        cluster.options(1).set_store_backend(Some(Arc::new(to.clone())));
+        cluster.start(1).await;
+    };
+    switch(&mut cluster, &MemoryBackend::default()).await;
+    let _producer = Producer::connect(&cluster, &backend).await;
+    let preview =
+        wait_for(async || cluster.client().preview_adoption().await.ok().filter(|it| it.seen_by == ["forager f"]))
+            .await;
+    assert_eq!((preview.loses_archive, preview.regains_archive), (true, false));
+    assert_refused(send(&cluster, 1, Request::post("/v1/store/adopt"), "").await, "confirmation-required", "forager f")
+        .await;
+    cluster.client().adopt_store_by_force().await.expect("it is available");
+    assert_eq!(archived(&cluster).await, [""; 0]);
+
+    switch(&mut cluster, &backend).await;
+    assert!(cluster.client().preview_adoption().await.expect("it is available").regains_archive);
+    cluster.client().adopt_store().await.expect("nobody sees the other store");
+    assert_eq!(archived(&cluster).await, ["old@1"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_graph_waits_for_the_logs_of_its_forager_while_the_store_refuses_them() {
+    let (cluster, backend) = start(1, &LONG_LEASE).await;
+    let mut producer = Producer::connect(&cluster, &backend).await;
+    submit(&cluster, "{id: g, nodes: {a: {tool: echo, outputs: out}}}").await;
+    let attempt = producer.assignments(1).await[0];
+    producer.succeed(&cluster, attempt, one_file).await;
+    producer.report_store(StoreStatus::Unreachable).await;
+    sleep(Duration::from_secs(90)).await;
+    let alarm = wait_until_raised(&cluster, 1, AlarmName::ArchiveStalled, Some(1)).await;
+    assert!(alarm.message.contains("logs of forager f") && graph_count(&cluster).await == 1, "{alarm:?}");
+    producer.report_store(StoreStatus::Same).await;
+    sleep(Duration::from_secs(5)).await;
+    let mut log = Log::default();
+    log.push(b"late");
+    producer.store.save_log(producer.key(attempt), &log, true).await.expect("it is available");
+    assert_eq!(archived(&cluster).await, ["g@1"]);
+    let log = read(&cluster.client(), &format!("/v1/graphs/g/nodes/a/attempts/{}/log", attempt.fence.0))
+        .await
+        .expect("it is archived");
+    assert!(log.text().contains("late"), "{}", log.text());
 }
 
 #[tokio::test(start_paused = true)]

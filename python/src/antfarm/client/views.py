@@ -684,6 +684,11 @@ OnDeadline = Literal["fail_graph", "skip_successors", "continue"]
 OnFailure = Literal["fail_graph", "continue"]
 
 
+class ScheduledAs(TypedDict):
+    id: str
+    time: str
+
+
 class Graph(TypedDict):
     archived: NotRequired[bool]
     bundle: NotRequired[str | None]
@@ -700,6 +705,7 @@ class Graph(TypedDict):
     params: NotRequired[dict[str, str | None]]
     revisions: NotRequired[list[Revision]]
     run: NotRequired[int]
+    schedule: NotRequired[ScheduledAs | None]
     state: GraphState
     submitted_at: str
     submitted_by: NotRequired[str | None]

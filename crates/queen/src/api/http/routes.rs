@@ -79,6 +79,7 @@ pub(super) fn tunnel_router(api: Api) -> Router {
 }
 
 /// The handler of an operation, and how the leader runs it. Without a `LeaderRoute`, the receiving queen responds itself.
+#[expect(clippy::too_many_lines, reason = "one line for each route")]
 fn handler(operation: Operation, ends: &tunnel::Ends) -> (Handler, Option<LeaderRoute>) {
     let route = |check, body| Some(LeaderRoute { check, body });
     let current = route(LeaderCheck::Current, SMALL_BODY);
@@ -176,7 +177,8 @@ fn handler(operation: Operation, ends: &tunnel::Ends) -> (Handler, Option<Leader
         Operation::ReadFile => (Handler::new(files::content), None),
         Operation::ReadFiles => (Handler::new(files::archive), None),
         Operation::ShowStore => (Handler::new(store::show), current),
-        Operation::AdoptStore => (Handler::new(store::adopt), current),
+        Operation::AdoptStore => (Handler::new(store::adopt::post), current),
+        Operation::PreviewAdoption => (Handler::new(store::adopt::preview), current),
         Operation::PreviewPrune => (Handler::new(prune::preview), current),
         Operation::PruneStore => (Handler::new(prune::post), current),
     }

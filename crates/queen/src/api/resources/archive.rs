@@ -8,7 +8,7 @@ use antfarm_api::requests::Page;
 use antfarm_api::views::{Graph, GraphList, TokenChangePage, TokenChangeView};
 use antfarm_api::{GraphState, view};
 use antfarm_model::Series;
-use antfarm_scheduler::{ArchiveCommand, State};
+use antfarm_scheduler::State;
 use antfarm_store::{Archive, ArchiveError, Cursor};
 use axum::Json;
 use axum::http::Uri;
@@ -51,23 +51,6 @@ pub(crate) async fn changes(api: Api, uri: Uri) -> Result<Json<TokenChangePage>,
 }
 
 impl Api {
-    /// Begins each series anew whose head this queen's store lacks. Returns whether the cluster has an archive.
-    pub(crate) async fn adopt_archive(&self) -> Result<bool, Problem> {
-        for series in Series::ALL {
-            let Ok(archive) = self.archive(series) else { return Ok(false) };
-            match archive.newest().await {
-                Ok(_) => {}
-                Err(ArchiveError::Store(error)) => return Err(error.into()),
-                Err(error @ (ArchiveError::Missing(_) | ArchiveError::Damaged(_))) => {
-                    let command = ArchiveCommand::move_head(series, archive.head, None);
-                    self.propose_without_deduplication(vec![command.into()]).await?;
-                    tracing::warn!(%error, series = series.as_str(), "began a new archive");
-                }
-            }
-        }
-        Ok(true)
-    }
-
     async fn list_archive<T: DeserializeOwned>(
         &self,
         series: Series,
@@ -86,7 +69,7 @@ impl Api {
         Ok((items, next.map(|next| next.to_string())))
     }
 
-    fn archive(&self, series: Series) -> Result<Archive, Problem> {
+    pub(super) fn archive(&self, series: Series) -> Result<Archive, Problem> {
         let root = self.shared.replica.read(State::archive);
         let cause = match self.shared.store.backups().cloned() {
             Some(store) if root.is_on() => {

@@ -1,43 +1,53 @@
-//! Routes that show the object store's status and adopt a replaced store.
+//! The route that shows the object store's status.
 
+pub(crate) mod adopt;
 pub(crate) mod prune;
 pub(crate) mod requirements;
 
-use antfarm_api::requests::NoQuery;
+use std::time::Duration;
+
+use antfarm_api::requests::StoreQuery;
 use antfarm_api::views::{ForagerStoreView, StoreView};
-use antfarm_model::{Namespace, StoreMarker};
-use antfarm_scheduler::{FilesCommand, State};
+use antfarm_model::Namespace;
+use antfarm_protocol::StoreStatus;
+use antfarm_scheduler::State;
 use antfarm_store::{Store, StoreError};
 use axum::Json;
+use tokio::time::timeout;
 
 use crate::api::Api;
+use crate::api::http::extract::Params;
 use crate::api::http::problem::{Kind, Problem};
 use crate::convert::ToApi;
+use crate::store::Check;
 
-/// Returns the results of the latest checks. It sends no request to the store, so it also responds during an outage.
-pub(crate) async fn show(api: Api, _: NoQuery) -> Json<StoreView> {
-    Json(api.store_view())
-}
+/// How long a check waits for the store, so that the status also responds during an outage.
+const CHECK_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// Writes a new marker into the leader's store and commits it. Every queen and forager then looks for that marker.
-pub(crate) async fn adopt(api: Api, _: NoQuery) -> Result<Json<StoreView>, Problem> {
-    if api.earlier_reply().is_none() {
-        if api.adopt_archive().await? && api.shared.store.get().is_none() {
-            return Ok(Json(api.store_view()));
-        }
-        let (store, namespace) = api.own_store().await?;
-        let replaces = api.shared.replica.read(State::store_marker);
-        let marker = StoreMarker { namespace, id: api.shared.env.random() };
-        store.write_marker(marker).await?;
-        api.propose(FilesCommand::SetStore { marker, replaces }.into()).await?;
-        api.shared.check_store().await;
+/// Returns the results of the latest checks, or first checks that the leader can read and write.
+pub(crate) async fn show(api: Api, Params(query): Params<StoreQuery>) -> Json<StoreView> {
+    let check = async {
+        let Some((marker, store)) = api.shared.verify_store().await.zip(api.shared.store.get()) else { return };
+        let result = api.shared.write_heartbeat(store, marker).await;
+        api.shared.store.record_write(result);
+    };
+    let is_silent = query.check && timeout(CHECK_TIMEOUT, check).await.is_err();
+    let mut view = api.store_view();
+    if is_silent && view.status() == antfarm_api::StoreStatus::Same {
+        view.status = StoreStatus::Unreachable.to_api().into();
+        view.detail = format!("{} did not respond within {} s", view.detail, CHECK_TIMEOUT.as_secs());
     }
-    Ok(Json(api.store_view()))
+    Json(view)
 }
 
 impl Api {
     fn store_view(&self) -> StoreView {
-        let (store, (status, detail)) = (&self.shared.store, self.shared.store.status());
+        let store = &self.shared.store;
+        let Check { marker, status, detail } = store.latest();
+        // Without a marker, the write that fails is the one that would put the store into use.
+        let write_error = store.with_reports(|reports| reports.write_error.clone());
+        let write_error = write_error.filter(|_| status == StoreStatus::Same || marker.is_none());
+        let (status, detail) = write_error.map_or((status, detail), |error| (StoreStatus::Unreachable, error));
         let (namespace, (bundles, bundle_bytes)) =
             self.shared.replica.read(|state| (state.namespace(), state.bundle_totals()));
         let foragers = store.foragers().into_iter().map(|(name, report)| ForagerStoreView {

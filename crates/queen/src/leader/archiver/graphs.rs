@@ -1,6 +1,6 @@
 //! Archives the graphs whose retention has ended, with their logs.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use antfarm_api::views::Graph;
@@ -27,6 +27,9 @@ const MIN_RETENTION: Span = Span::from_secs(2);
 /// The time that foragers get after an outage of the store to upload the logs that they held back.
 const CATCH_UP: Duration = Duration::from_secs(10);
 
+/// How long after its retention a graph waits for a forager that cannot write to the store.
+const MAX_LOG_WAIT: Span = Span::from_secs(3_600);
+
 /// A batch that is not full waits for more graphs for this fraction of `retention.finished`.
 const LINGER_FRACTION: u64 = 16;
 
@@ -48,18 +51,42 @@ impl Task {
         let mut limit = MAX_GRAPHS;
         loop {
             let result = self.archive_graphs(&mut limit).await;
-            let is_outage = matches!(result, Err(Stall::Unverified(_)));
+            let is_outage = matches!(result, Err(Stall::Unverified(_) | Stall::Logs { .. }));
             self.pause(ACTIVITY, result).await;
             if is_outage {
-                while self.context.read(|state| self.lag(state)).is_some()
-                    && let Err(stall) = self.verify_store().await
-                {
+                while let Err(stall) = self.check_outage(limit).await {
                     self.pause(ACTIVITY, Err(stall)).await;
                 }
                 self.pause(ACTIVITY, Ok(true)).await;
                 sleep(CATCH_UP).await;
             }
         }
+    }
+
+    /// Fails while graphs are due, and the leader or one of their foragers cannot use the store.
+    async fn check_outage(&self, limit: usize) -> Result<(), Stall> {
+        if self.context.read(|state| self.lag(state)).is_none() {
+            return Ok(());
+        }
+        if self.context.read(State::store_marker).is_some() || !self.context.shared.options.has_separate_backup_store()
+        {
+            self.verify_store().await?;
+        }
+        self.check_logs(|| self.context.read(|state| self.next_batch(state, limit)).0)
+    }
+
+    /// Fails if a forager that ran one of these graphs may hold logs that the store has refused. The archive would lack
+    /// them for good, but that is better than refusing work for lack of memory.
+    fn check_logs<D: AsRef<[Due]>>(&self, due: impl FnOnce() -> D) -> Result<(), Stall> {
+        let failing = self.reports.lock().failing_foragers();
+        let is_patient =
+            |state: &State| self.overdue(state).next().is_some_and(|(lag, _)| lag.is_some_and(|it| it < MAX_LOG_WAIT));
+        if failing.is_empty() || !self.context.shared.capacity.has_margin() || !self.context.read(is_patient) {
+            return Ok(());
+        }
+        let used: BTreeSet<_> = due().as_ref().iter().flat_map(|one| one.excerpt.past_foragers()).collect();
+        let first = failing.into_iter().find(|(forager, ..)| used.contains(forager));
+        first.map_or(Ok(()), |(_, forager, error)| Err(Stall::Logs { forager, error }))
     }
 
     /// How long the oldest graph has been due; `None` if none is.
@@ -80,6 +107,7 @@ impl Task {
         if due.is_empty() {
             return Ok(false);
         }
+        self.check_logs(|| &due)?;
         let archived = due.iter().map(|one| (GraphNo(one.view.number), one.run)).collect();
         let (archive, namespace) = self.open(Series::Graphs).await?;
         let (count, mut batch) = (due.len(), archive.begin(namespace, self.context.clock.now().elapsed));

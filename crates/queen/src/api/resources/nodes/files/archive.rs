@@ -1,15 +1,17 @@
-//! Writes outputs as a GNU tar archive, holding one instance's listing at a time.
+//! Writes outputs as a GNU tar archive. Small instances are read ahead, many at a time.
 
 use std::io;
-use std::pin::pin;
 use std::sync::Arc;
 
 use antfarm_files::{Entry, EntryKind};
 use antfarm_model::Outputs;
-use antfarm_store::ReadError;
+use antfarm_store::{Listing, ReadError};
 use bytes::Bytes;
-use futures_util::StreamExt;
+use futures_util::future::OptionFuture;
+use futures_util::stream::{self, BoxStream};
+use futures_util::{StreamExt, TryStreamExt};
 use tar::{Builder, EntryType, Header};
+use tokio::sync::Semaphore;
 
 use super::selection::Selection;
 use crate::api::http::download::Sink;
@@ -18,18 +20,48 @@ use crate::api::http::problem::{Kind, Problem};
 /// Tar pads each file to a multiple of this block, and ends with two of them.
 const BLOCK: [u8; 512] = [0; 512];
 
+/// The memory for the instances that one download reads ahead.
+const READ_AHEAD_BYTES: u32 = 8 << 20;
+
+/// The largest instance that is read ahead. A larger one overlaps its own reads.
+const MAX_SMALL_BYTES: u32 = 2 << 20;
+
+const CONCURRENT_INSTANCES: usize = 32;
+
 pub(super) async fn write(selection: Selection, mut sink: Sink) -> Result<(), Problem> {
-    for (index, outputs) in selection.outputs_from(0) {
-        write_instance(&selection, index, outputs, &mut sink).await?;
+    let (memory, selection) = (&Semaphore::new(READ_AHEAD_BYTES as usize), &selection);
+    // Memory is reserved in order, so a later instance never takes the share that an earlier one waits for.
+    let reserve = |(index, outputs): (u32, Outputs)| async move {
+        let small = u32::try_from(outputs.bytes).ok().filter(|bytes| *bytes <= MAX_SMALL_BYTES);
+        (index, outputs, OptionFuture::from(small.map(|bytes| memory.acquire_many(bytes))).await)
+    };
+    let read = |(index, outputs, share): (u32, Outputs, Option<_>)| async move {
+        let small = if share.is_some() { selection.read_small(outputs).await? } else { None };
+        Ok::<_, Problem>((index, outputs, small, share))
+    };
+    let mut instances =
+        stream::iter(selection.outputs_from(0)).then(reserve).map(read).buffered(CONCURRENT_INSTANCES).boxed();
+    while let Some((index, outputs, small, _share)) = selection.unless_store_hangs(instances.try_next()).await? {
+        let (listing, chunks) = if let Some((listing, content)) = small {
+            (listing, stream::iter([Ok(content)]).boxed())
+        } else {
+            let listing = selection.listing(outputs).await?;
+            (Arc::clone(&listing), selection.store()?.read_all(&outputs, listing))
+        };
+        write_instance(selection, index, &listing, chunks, &mut sink).await?;
     }
     sink.write(&BLOCK.repeat(2)).await?;
     sink.finish().await
 }
 
-async fn write_instance(selection: &Selection, index: u32, outputs: Outputs, sink: &mut Sink) -> Result<(), Problem> {
-    let (listing, prefix) = (selection.listing(outputs).await?, selection.prefix(index));
-    let modified_s = selection.submitted_at_s();
-    let mut chunks = pin!(selection.store()?.read_all(&outputs, Arc::clone(&listing)));
+async fn write_instance(
+    selection: &Selection,
+    index: u32,
+    listing: &Listing,
+    mut chunks: BoxStream<'static, Result<Bytes, ReadError>>,
+    sink: &mut Sink,
+) -> Result<(), Problem> {
+    let (prefix, modified_s) = (selection.prefix(index), selection.submitted_at_s());
     let mut chunk = Bytes::new();
     for file in &listing.entries {
         let headers = headers(&prefix, &file.entry, modified_s).map_err(|error| {

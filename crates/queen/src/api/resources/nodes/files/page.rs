@@ -8,7 +8,7 @@ use antfarm_api::views::{FilePage, FileView};
 use antfarm_files::EntryKind;
 use antfarm_model::{Fence, Outputs};
 use antfarm_store::ListedFile;
-use futures_util::{StreamExt, TryFutureExt, TryStreamExt, stream};
+use futures_util::{StreamExt, TryStreamExt, stream};
 
 use super::selection::Selection;
 use crate::api::http::problem::Problem;
@@ -16,8 +16,8 @@ use crate::api::http::problem::Problem;
 /// Maximum number of instances on one page.
 const MAX_INSTANCES: usize = 256;
 
-/// Number of listings read concurrently for one page.
-const CONCURRENT_LISTINGS: usize = 8;
+/// Number of short listings read concurrently for one page.
+const CONCURRENT_LISTINGS: usize = 32;
 
 /// The first entry of a page, written as `INDEX-FENCE-POSITION`. The fence detects that the instance ran again.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -46,11 +46,18 @@ pub(super) async fn read(selection: &Selection, after: Option<Cursor>, limit: us
         batch.push((index, outputs));
     }
     let mut next = candidates.next().map(|(index, outputs)| Cursor::at(index, &outputs, 0));
-    let mut listings = stream::iter(batch)
-        .map(|(index, outputs)| selection.listing(outputs).map_ok(move |listing| (index, outputs, listing)))
-        .buffered(CONCURRENT_LISTINGS);
-    let mut files = Vec::new();
-    while let Some((index, outputs, listing)) = listings.try_next().await? {
+    // A long listing is read only when its turn comes, which bounds the memory.
+    let is_single = batch.len() == 1;
+    let read_ahead = |(index, outputs): (u32, Outputs)| async move {
+        Ok::<_, Problem>((
+            index,
+            outputs,
+            if is_single { None } else { selection.store()?.short_listing(&outputs).await },
+        ))
+    };
+    let (mut listings, mut files) = (stream::iter(batch).map(read_ahead).buffered(CONCURRENT_LISTINGS), Vec::new());
+    while let Some((index, outputs, short)) = selection.unless_store_hangs(listings.try_next()).await? {
+        let listing = if let Some(short) = short { short.into() } else { selection.listing(outputs).await? };
         let (start, prefix) = (std::mem::take(&mut skipped).min(listing.entries.len()), selection.prefix(index));
         let end = listing.entries.len().min(start + limit - files.len());
         files.extend(listing.entries[start..end].iter().map(|file| view(&prefix, file)));

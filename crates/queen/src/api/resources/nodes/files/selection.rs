@@ -10,6 +10,7 @@ use antfarm_protocol::StoreStatus;
 use antfarm_protocol::session::Details;
 use antfarm_scheduler::{AttemptId, InstanceId, InstanceState, State};
 use antfarm_store::{Listing, ReadError, Store};
+use bytes::Bytes;
 use tokio::time::timeout;
 
 use super::totals::{Total, Version};
@@ -98,11 +99,26 @@ impl Selection {
         })
     }
 
-    /// Gives up on a hung store long before the request times out, so that the client can try the next queen.
     pub(super) async fn listing(&self, outputs: Outputs) -> Result<Arc<Listing>, Problem> {
+        let listing = self.unless_store_hangs(self.api.listings.read(self.store()?, outputs)).await?;
+        self.checked(listing).await
+    }
+
+    /// The listing and all content of small outputs. `None` if they must be read in the usual way, which names any error.
+    pub(super) async fn read_small(&self, outputs: Outputs) -> Result<Option<(Arc<Listing>, Bytes)>, Problem> {
+        let store = self.store()?.clone();
+        // A task of its own finishes the responses, so a slow reader does not stall the store's connections.
+        Ok(self.api.shared.env.within(async move { store.read_small(&outputs).await }).await)
+    }
+
+    /// Gives up on a hung store long before the request times out, so that the client can try the next queen.
+    pub(super) async fn unless_store_hangs<T>(
+        &self,
+        read: impl Future<Output = Result<T, Problem>>,
+    ) -> Result<T, Problem> {
         tokio::select! {
             biased;
-            listing = self.api.listings.read(self.store()?, outputs) => self.checked(listing?).await,
+            result = read => result,
             detail = self.api.shared.until_store_unreachable() => Err(Problem::new(Kind::StoreUnavailable, detail)),
         }
     }

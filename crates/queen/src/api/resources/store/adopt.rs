@@ -1,0 +1,150 @@
+//! Makes the leader's store the cluster's, and says beforehand what that loses.
+//!
+//! An adoption deletes nothing, so adopting the previous store again undoes it.
+
+use std::collections::BTreeSet;
+
+use antfarm_api::requests::{AdoptQuery, NoQuery};
+use antfarm_api::view;
+use antfarm_api::views::{Adoption, StoreView};
+use antfarm_model::{BatchId, GraphNo, Series, StoreMarker};
+use antfarm_protocol::StoreStatus;
+use antfarm_replication::health;
+use antfarm_scheduler::{ArchiveCommand, FilesCommand, InstanceState, State};
+use antfarm_store::{Archive, ArchiveError};
+use axum::Json;
+
+use crate::api::Api;
+use crate::api::http::extract::Params;
+use crate::api::http::problem::{Kind, Problem};
+
+/// The most processes that a refusal names.
+const MAX_NAMED: usize = 5;
+
+/// A change of the archive's head.
+struct Move {
+    series: Series,
+    from: Option<BatchId>,
+    to: Option<BatchId>,
+}
+
+pub(crate) async fn preview(api: Api, _: NoQuery) -> Result<Json<Adoption>, Problem> {
+    let moves = api.archive_moves().await?;
+    Ok(Json(view!(Adoption {
+        seen_by: api.others_with_the_store().await,
+        lost_graphs: api.lost_graphs().await?,
+        lost_backups: api.lost_backups().await?,
+        loses_archive: moves.iter().any(|it| it.from.is_some()),
+        regains_archive: moves.iter().any(|it| it.to.is_some()),
+    })))
+}
+
+/// Writes a new marker into the leader's store and commits it. Every queen and forager then looks for that marker.
+pub(crate) async fn post(api: Api, Params(query): Params<AdoptQuery>) -> Result<Json<StoreView>, Problem> {
+    if api.earlier_reply().is_some() {
+        return Ok(Json(api.store_view()));
+    }
+    let mut command = None;
+    // A cluster can have an archive in `backup.url` and no store.
+    if api.shared.store.get().is_some() || api.archive(Series::Graphs).is_err() {
+        let (store, namespace) = api.own_store().await?;
+        if !query.force {
+            refuse_if_seen(&api.others_with_the_store().await, store.url())?;
+        }
+        let (replaces, marker) =
+            (api.shared.replica.read(State::store_marker), StoreMarker { namespace, id: api.shared.env.random() });
+        store.write_marker(marker).await?;
+        command = Some(FilesCommand::SetStore { marker, replaces });
+    }
+    for Move { series, from, to } in api.archive_moves().await? {
+        api.propose_without_deduplication(vec![ArchiveCommand::move_head(series, from, to).into()]).await?;
+        tracing::warn!(series = series.as_str(), is_earlier = to.is_some(), "switched to another archive");
+    }
+    if let Some(command) = command {
+        api.propose(command.into()).await?;
+        api.shared.check_store().await;
+    }
+    Ok(Json(api.store_view()))
+}
+
+fn refuse_if_seen(others: &[String], url: &str) -> Result<(), Problem> {
+    if others.is_empty() {
+        return Ok(());
+    }
+    let (named, more) =
+        (others[..others.len().min(MAX_NAMED)].join(", "), if others.len() > MAX_NAMED { ", …" } else { "" });
+    let detail = format!(
+        "the cluster's store is not lost: others still see it ({named}{more}). Check that {url} is right and mounted on \
+         the leader. Their reports can be 30 s old; to give up the cluster's store anyway, add --force"
+    );
+    Err(Problem::new(Kind::ConfirmationRequired, detail))
+}
+
+impl Api {
+    /// The queens and foragers that see the cluster's store, if this queen does not.
+    async fn others_with_the_store(&self) -> Vec<String> {
+        let shared = &self.shared;
+        if shared.replica.read(State::store_marker).is_none() || shared.verify_store().await.is_some() {
+            return Vec::new();
+        }
+        let queens =
+            shared.replica.health().passing_peers(health::Check::Store).into_iter().map(|id| format!("queen {id}"));
+        let foragers = shared.store.foragers().into_iter().filter(|(_, report)| report.status == StoreStatus::Same);
+        queens.chain(foragers.map(|(name, _)| format!("forager {name}"))).collect()
+    }
+
+    async fn lost_graphs(&self) -> Result<u64, Problem> {
+        let Some(store) = self.shared.store.get() else { return Ok(0) };
+        let (own, inherited, mut lost) = self.shared.replica.read(|state| {
+            let stored = state
+                .graphs_from(GraphNo(0))
+                .filter(|graph| graph.shape().has_outputs() && graph.counts().of(InstanceState::Succeeded) > 0);
+            (state.namespace(), state.inherited_namespaces(), stored.map(|graph| graph.no).collect::<BTreeSet<_>>())
+        });
+        for namespace in own.into_iter().chain(inherited) {
+            for graph in store.graphs(namespace).await? {
+                lost.remove(&graph);
+            }
+        }
+        Ok(lost.len() as u64)
+    }
+
+    async fn lost_backups(&self) -> Result<u64, Problem> {
+        let (namespace, kept) = self.shared.replica.read(|state| (state.namespace(), state.backups().kept.clone()));
+        let Some((store, namespace)) = self.shared.store.backups().zip(namespace) else { return Ok(0) };
+        let listed = store.backups(namespace).await?;
+        Ok(kept.iter().filter(|kept| !listed.iter().any(|it| it.id.index == kept.index && it.bytes.is_some())).count()
+            as u64)
+    }
+
+    /// For each series whose head this queen does not find, the head that it does find, if any.
+    async fn archive_moves(&self) -> Result<Vec<Move>, Problem> {
+        let owners = self.shared.replica.read(|state| [state.namespace(), state.archive().predecessor]);
+        let mut moves = Vec::new();
+        for series in Series::ALL {
+            let Ok(archive) = self.archive(series) else { break };
+            if is_readable(&archive, archive.head).await? {
+                continue;
+            }
+            let mut to = None;
+            for namespace in owners.into_iter().flatten() {
+                let published = archive.store.archive_head(namespace, series).await?;
+                if to.is_none() && is_readable(&archive, published).await? {
+                    to = published;
+                }
+            }
+            let from = archive.head.filter(|head| head.at >= archive.horizon);
+            moves.extend((from != to).then_some(Move { series, from, to }));
+        }
+        Ok(moves)
+    }
+}
+
+async fn is_readable(archive: &Archive, head: Option<BatchId>) -> Result<bool, Problem> {
+    let archive = Archive { head: head.filter(|head| head.at >= archive.horizon), ..archive.clone() };
+    match archive.newest().await {
+        Ok(_) => Ok(archive.head.is_some()),
+        Err(ArchiveError::Store(error)) => Err(error.into()),
+        Err(ArchiveError::Missing(_) | ArchiveError::Damaged(_)) => Ok(false),
+    }
+}

@@ -2,12 +2,14 @@
 
 use std::fs;
 
-use antfarm_testkit::{Finished, Process, Turn};
+use antfarm_testkit::{Finished, Process, Random, Turn, wait_until};
+use anyhow::Context;
 use serde_json::{Value, json};
 use toml::toml;
 
 use super::s3_server::{BUCKET, S3Server};
 use super::site::{Site, amend, utf8};
+use crate::support::fixtures::GRAPH_TIMEOUT;
 
 fn restore(site: &Site, queen: &Process, source: &str) -> Finished {
     site.antfarm(&["cluster", "restore", source, "--config", utf8(queen.config()), "--json"])
@@ -29,6 +31,47 @@ fn next_backup(site: &Site) -> Value {
         list["backups"].as_array()?.iter().find(is_new).cloned()
     };
     find(&site.wait_for(&["cluster", "backups"], |list| find(list).is_some())).expect("it was found")
+}
+
+/// The state consists of bundles of random bytes, which do not compress.
+fn back_up_and_restore(bundles: u64) {
+    const BUNDLE_BYTES: u64 = 15 << 20;
+    let (_turn, s3) = (Turn::take(), S3Server::start());
+    let site = Site::configure(&s3, 1, 0);
+    site.launch();
+    let mut random = Random::named("bundles");
+    for number in 0..bundles {
+        let noise: Vec<u8> = (0..BUNDLE_BYTES / 8).flat_map(|_| random.next().to_le_bytes()).collect();
+        fs::write(site.scratch.path("noise"), noise).expect("it is writable");
+        site.submit(&json!({"id": format!("g{number}"), "files": "noise", "nodes": {"a": {"run": "true"}}}));
+    }
+    let before = site.antfarm(&["store", "status", "--json"]).exits(0).json()["bundle_bytes"].clone();
+    let queen = &site.queens[0];
+    queen.kill().expect("a child process can be killed");
+    amend(queen.config(), toml! { backup = { every = "1s", keep = 1 } });
+    super::site::start_queen(queen);
+    let large = wait_until("a backup of all bundles", 20 * GRAPH_TIMEOUT, || {
+        let list: Value = serde_json::from_str(&site.antfarm(&["cluster", "backups", "--json"]).stdout)?;
+        let mut all = list["backups"].as_array().into_iter().flatten();
+        all.find(|it| it["bytes"].as_u64() >= Some(bundles * BUNDLE_BYTES)).cloned().context(list.clone())
+    });
+    println!("the backup has {} bytes", large["bytes"]);
+    destroy_queens(&site);
+    let _ = restore(&site, queen, "latest").exits(0);
+    super::site::start_queen(queen);
+    site.wait_for(&["store", "status"], |store| store["bundle_bytes"] == before);
+}
+
+#[test]
+#[ignore = "needs root, SeaweedFS and curl"]
+fn a_backup_in_several_parts_is_written_and_restored() {
+    back_up_and_restore(2);
+}
+
+#[test]
+#[ignore = "long: needs root, SeaweedFS, curl and 8 GiB of memory"]
+fn long_check_a_backup_of_one_gibibyte_is_written_and_restored_through_failing_requests() {
+    back_up_and_restore(69);
 }
 
 #[test]

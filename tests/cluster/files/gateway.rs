@@ -1,12 +1,15 @@
-//! An HTTP proxy between one forager and the S3 server, which records requests and can delay them.
+//! An HTTP proxy between one process and the S3 server, which makes the server distant and unreliable.
+//!
+//! It also records requests, and can hold them back.
 
 use std::collections::BTreeSet;
-use std::io::{BufRead, BufReader, Read, Write};
-use std::net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream};
+use std::io::{self, BufRead, BufReader, Read, Write};
+use std::net::{Ipv4Addr, Shutdown, SocketAddr, TcpListener, TcpStream};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::thread;
+use std::time::Duration;
 
-use antfarm_testkit::wait_until;
+use antfarm_testkit::{Random, wait_until};
 use anyhow::{Context, ensure};
 
 use crate::support::fixtures::GRAPH_TIMEOUT;
@@ -14,14 +17,28 @@ use crate::support::fixtures::GRAPH_TIMEOUT;
 /// Part of the path of every object with outputs.
 pub(super) const FILES: &str = "/files/";
 
+/// Every request takes this much longer.
+const DELAY: Duration = Duration::from_millis(50);
+
+const SLOW_DOWN: &str =
+    "HTTP/1.1 503 Slow Down\r\ncontent-length: 36\r\nconnection: close\r\n\r\n<Error><Code>SlowDown</Code></Error>";
+
+/// What goes wrong with a request: 2 % are refused, and 2 % lose their connection.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Fault {
+    SlowDown,
+    CutRequest,
+    CutResponse,
+}
+
 /// Forwards each complete request, even if its sender has gone, as a slow network would.
 pub(super) struct Gateway {
     address: SocketAddr,
     shared: Arc<Shared>,
 }
 
-#[derive(Default)]
 struct Shared {
+    random: Mutex<Random>,
     traffic: Mutex<Traffic>,
     released: Condvar,
 }
@@ -40,7 +57,10 @@ struct Traffic {
 impl Gateway {
     pub(super) fn before(server: SocketAddr) -> Self {
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).expect("loopback has a free port");
-        let (address, shared) = (listener.local_addr().expect("it is bound"), Arc::<Shared>::default());
+        let address = listener.local_addr().expect("it is bound");
+        let (random, (traffic, released)) =
+            (Mutex::new(Random::named(&format!("gateway {address}"))), Default::default());
+        let shared = Arc::new(Shared { random, traffic, released });
         let own = Arc::clone(&shared);
         thread::spawn(move || {
             for client in listener.incoming().flatten().take_while(|_| !own.traffic().is_closed) {
@@ -106,8 +126,17 @@ impl Shared {
         let (head, body) = read_request(client)?;
         let mut words = head.split(' ');
         let (method, path) = words.next().zip(words.next()).context("no request line")?;
+        drop(self.released.wait_timeout_while(self.traffic(), DELAY, |traffic| !traffic.is_closed));
+        let mut fault = self.draw_fault();
+        match fault {
+            Some(Fault::SlowDown) => return Ok(client.write_all(SLOW_DOWN.as_bytes())?),
+            Some(Fault::CutRequest) => return Ok(()),
+            Some(Fault::CutResponse) | None if method == "CONNECT" => return tunnel(client, server),
+            Some(Fault::CutResponse) | None => {}
+        }
         let is_held = |traffic: &mut Traffic| {
             let is_held = traffic.held_method == Some(method) && path.contains(FILES) && !traffic.is_closed;
+            fault.take_if(|_| is_held); // its sender may be gone, and so cannot repeat it
             traffic.held.extend(is_held.then(|| path.to_owned()));
             is_held
         };
@@ -118,15 +147,37 @@ impl Shared {
         let (mut server, mut response) = (TcpStream::connect(server)?, Vec::new());
         server.write_all(&[head.as_bytes(), b"connection: close\r\n\r\n", &body].concat())?;
         server.read_to_end(&mut response)?;
-        if response.starts_with(b"HTTP/1.1 2") {
+        if fault.is_some() {
+            response.truncate(response.len() / 2);
+        } else if response.starts_with(b"HTTP/1.1 2") {
             self.traffic().served.push((method.to_owned(), path.to_owned()));
         }
         Ok(client.write_all(&response)?)
     }
 
+    fn draw_fault(&self) -> Option<Fault> {
+        let percentile = self.random.lock().unwrap_or_else(PoisonError::into_inner).in_range(0..100);
+        [Fault::SlowDown, Fault::SlowDown, Fault::CutRequest, Fault::CutResponse].get(percentile).copied()
+    }
+
     fn traffic(&self) -> MutexGuard<'_, Traffic> {
         self.traffic.lock().unwrap_or_else(PoisonError::into_inner)
     }
+}
+
+/// Passes bytes both ways, whichever address the client has asked for.
+fn tunnel(mut client: &TcpStream, server: SocketAddr) -> anyhow::Result<()> {
+    let server = TcpStream::connect(server)?;
+    client.write_all(b"HTTP/1.1 200 OK\r\n\r\n")?;
+    let pass = |mut from: &TcpStream, mut to: &TcpStream| {
+        let _ = io::copy(&mut from, &mut to); // either side may reset the connection
+        let _ = to.shutdown(Shutdown::Both);
+    };
+    thread::scope(|scope| {
+        scope.spawn(|| pass(client, &server));
+        pass(&server, client);
+    });
+    Ok(())
 }
 
 /// Returns a request's head, without the empty line, and its body.

@@ -1,8 +1,9 @@
 //! A cluster as `antfarm cluster init --store s3://…` configures it, with TLS, tokens and isolated foragers.
 //!
 //! ```text
-//! queens ───── HTTPS, credentials in a file ─────────────────► S3Server
-//! Machine ──── HTTP, credentials in variables ──► Gateway ───►
+//! queen 2 ──────── HTTPS through `store.proxy`, keys in a file ──► Gateway ──► S3Server
+//! other queens ─── HTTP, keys in a file ─────────────────────────► Gateway ──►
+//! Machine ──────── HTTP, keys in variables ──────────────────────► Gateway ──►
 //! ```
 
 use std::fs;
@@ -27,6 +28,8 @@ pub(super) struct Site {
     pub(super) machines: Vec<Machine>,
     pub(super) scratch: Scratch,
     ports: Ports,
+    /// For HTTP and for HTTPS.
+    _gateways: [Gateway; 2],
 }
 
 impl Site {
@@ -45,19 +48,31 @@ impl Site {
         let (scratch, ports) = (Scratch::new(), Ports::take());
         let queens: Vec<_> = (1..=queens).map(|id| format!("127.0.0.{id}")).collect();
         let foragers: Vec<_> = (1..=foragers).map(|number| format!("forager-{number}")).collect();
+        let named = if foragers.is_empty() { String::new() } else { format!("--forager {}", foragers.join(",")) };
         let init = format!(
-            "cluster init --out . --queen {} --forager {} --http-port {} --raft-port {} \
+            "cluster init --out . --queen {} {named} --http-port {} --raft-port {} \
              --store s3://{BUCKET}/ants --store-endpoint https://{} --store-region us-east-1",
             queens.join(","),
-            foragers.join(","),
             ports.http(1).port(),
             ports.raft(1).port(),
             s3.https(),
         );
         let _ = Command::antfarm(init.split_whitespace()).in_folder(scratch.folder()).run().exits(0);
-        let queens = queens.iter().map(|host| queen(&scratch.path(host), s3)).collect();
+        let gateways = [s3.http(), s3.https()].map(Gateway::before);
+        let queens: Vec<_> = queens.iter().map(|host| queen(&scratch.path(host), s3)).collect();
+        for (id, queen) in (1..).zip(&queens) {
+            let [http, proxy] = gateways.each_ref().map(Gateway::url);
+            amend(
+                queen.config(),
+                if id == 2 {
+                    toml! { store.proxy = proxy }
+                } else {
+                    toml! { store.endpoint = http }
+                },
+            );
+        }
         let machines = foragers.iter().map(|name| machine(name, &scratch.path(name), s3)).collect();
-        Self { queens, machines, scratch, ports }
+        Self { queens, machines, scratch, ports, _gateways: gateways }
     }
 
     pub(super) fn launch(&self) {
@@ -87,7 +102,7 @@ impl Site {
         let exports = fs::read_to_string(self.scratch.path("client.env")).expect("`cluster init` wrote it");
         let variables = exports.lines().filter_map(|line| line.strip_prefix("export ")?.split_once('='));
         let command = variables.fold(Command::antfarm(arguments), |command, (name, value)| command.env(name, value));
-        command.in_folder(self.scratch.folder()).run()
+        command.in_folder(self.scratch.folder()).within(5 * GRAPH_TIMEOUT).run()
     }
 
     /// Submits a graph from the site's directory.

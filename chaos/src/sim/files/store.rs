@@ -1,11 +1,11 @@
-//! An object store that can refuse, hang, respond slowly, or apply a write long after reporting its failure.
+//! An object store that can refuse, hang, respond slowly, fail single requests, or apply a write long after reporting its failure.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use antfarm_model::{GraphNo, Namespace, ObjectKey};
+use antfarm_model::{GraphNo, Namespace, ObjectKey, Outputs};
 use antfarm_scheduler::State;
 use antfarm_store::{Backend, BackendError, Children, MemoryObjects};
 use bytes::Bytes;
@@ -30,6 +30,14 @@ const TIMEOUT: Duration = Duration::from_secs(2);
 /// The maximum time from the reported failure of a late write to its effect, in milliseconds.
 const MAX_LATE_MS: u64 = 12_000;
 
+/// The percentage of requests that fail under [`Trouble::Flaky`]. It is so high that some run out of retries.
+const FLAKY_PERCENT: u64 = 45;
+
+/// The size of the objects into which outputs are cut.
+const BLOCK_BYTES: u64 = 8 << 20;
+
+const CUT: &str = "the connection was cut";
+
 /// A cluster's unique id, and an index of its log.
 pub(in crate::sim) type Position = (Namespace, u64);
 
@@ -41,6 +49,8 @@ pub(in crate::sim) enum Trouble {
     Slow,
     /// Writes and deletions time out, and take effect later.
     Late,
+    /// Single requests fail as after a 503 or a cut connection, half of them after they have taken effect.
+    Flaky,
 }
 
 /// A store. Clones share it.
@@ -84,11 +94,15 @@ pub(super) fn prefix_of(ObjectKey { namespace, graph, node, index, fence }: Obje
 
 /// The keys of all committed outputs in a state.
 pub(super) fn committed(state: &State) -> Vec<ObjectKey> {
+    committed_outputs(state).into_iter().map(|outputs| outputs.key).collect()
+}
+
+fn committed_outputs(state: &State) -> Vec<Outputs> {
     let mut keys = Vec::new();
     for graph in state.graphs_from(GraphNo(0)).filter(|graph| graph.shape().has_outputs()) {
         for (node, _) in graph.shape().nodes() {
             let instances = (0..graph.instance_count(node)).filter_map(|index| graph.instance(node, index));
-            keys.extend(instances.filter_map(|instance| Some(instance.outputs()?.key)));
+            keys.extend(instances.filter_map(|instance| instance.outputs().copied()));
         }
     }
     keys
@@ -151,8 +165,9 @@ impl SimulatedStore {
         if !seen.insert((cluster, applied)) {
             return;
         }
-        for key in committed(state) {
-            let first_sight = || (applied, written.contains(&(prefix_of(key) + "listing")));
+        for Outputs { key, bytes, .. } in committed_outputs(state) {
+            let names = (0..bytes.div_ceil(BLOCK_BYTES)).map(|block| block.to_string()).chain(["listing".to_owned()]);
+            let first_sight = || (applied, names.into_iter().all(|name| written.contains(&(prefix_of(key) + &name))));
             let (last, _) = needed.entry((cluster, key)).or_insert_with(first_sight);
             *last = applied.max(*last);
         }
@@ -184,6 +199,8 @@ impl Inner {
             fault.requests += 1;
             fault.trouble
         });
+        let fails = trouble == Some(Trouble::Flaky) && self.random.percent(FLAKY_PERCENT);
+        let has_effect = fails && self.random.percent(50);
         let mut up_to = |max_ms| Duration::from_millis(1 + self.random.below(max_ms));
         match trouble {
             Some(Trouble::Refuses) => {
@@ -193,8 +210,16 @@ impl Inner {
             Some(Trouble::Late) => {
                 Fate { arrives: Some(TIMEOUT + up_to(MAX_LATE_MS)), returns: TIMEOUT, error: Some("timed out") }
             }
-            Some(Trouble::Slow) | None => {
-                let max_ms = if trouble.is_some() { MAX_SLOW_MS } else { MAX_LATENCY_MS };
+            Some(Trouble::Flaky) if fails => {
+                let arrives = up_to(MAX_LATENCY_MS);
+                Fate {
+                    arrives: has_effect.then_some(arrives),
+                    returns: arrives + up_to(MAX_LATENCY_MS),
+                    error: Some(CUT),
+                }
+            }
+            Some(Trouble::Slow | Trouble::Flaky) | None => {
+                let max_ms = if trouble == Some(Trouble::Slow) { MAX_SLOW_MS } else { MAX_LATENCY_MS };
                 let arrives = up_to(max_ms);
                 Fate { arrives: Some(arrives), returns: arrives + up_to(max_ms), error: None }
             }
@@ -217,7 +242,7 @@ struct Connection {
 
 impl Connection {
     /// Sends a request, which takes effect even if its sender is paused or killed meanwhile. `effect` learns whether the
-    /// sender was told of a failure.
+    /// sender was told of a failure before.
     async fn request<T: Send + 'static>(
         &self,
         is_change: bool,
@@ -231,12 +256,13 @@ impl Connection {
                 sleep(after).await;
                 let mut inner = store.inner();
                 inner.in_flight -= usize::from(is_change);
-                effect(&mut inner, error.is_some())
+                effect(&mut inner, after > returns)
             })
         });
         sleep(returns).await;
         match applied.filter(|_| error.is_none()) {
             Some(applied) => applied.await.map_err(BackendError::new),
+            None if error == Some(CUT) => Err(BackendError::transient(CUT)),
             None => Err(BackendError::new(error.unwrap_or_default())),
         }
     }

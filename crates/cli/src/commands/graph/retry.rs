@@ -150,8 +150,11 @@ async fn check_is_same_graph(
     }
     let mut trial = options.clone();
     (trial.dry_run, trial.whole_plan) = (true, true);
-    // The request itself reports why a plan cannot be made.
-    let plan = once_stopped(console, || submission.revise(client, &trial)).await.ok().and_then(|it| it.plan);
+    let plan = match once_stopped(console, || submission.revise(client, &trial)).await {
+        // The run may have been continued already, which only the request itself can tell from a conflict.
+        Err(error) if error.is_problem(ProblemType::Conflict) => None,
+        planned => planned.map_err(|error| submission.with_positions(error))?.plan,
+    };
     let is_all_new = plan.iter().flat_map(|plan| &plan.steps).all(|step| step.reason.as_deref() == Some("new"));
     let doubt = match own {
         Some(own) => format!("{file} has the id {own}, not {id}"),

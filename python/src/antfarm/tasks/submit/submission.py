@@ -85,18 +85,18 @@ class Submission:
         warn(graph.get("warnings", []))
 
     def resume(self, run: Run, earlier: views.Graph, options: ResumeOptions) -> None:
-        self.plan(run.client, earlier, options)
+        self.plan(run.client, earlier, options, depth=1)
         run.plan = plan = self.revise(run.client, earlier, options, dry_run=False).get("plan")
         if plan and plan["changed_files"] and not plan["runs"]:
             message = f"{run.id} has succeeded with older code, and nothing runs again; name the calls in rerun=[...]"
             warnings.warn(message, GraphWarning, stacklevel=3)
 
-    def plan(self, client: Client, earlier: views.Graph, options: ResumeOptions) -> views.RetryPlan:
-        """The whole plan, with the warnings and refusals that only the source can give."""
+    def plan(self, client: Client, earlier: views.Graph, options: ResumeOptions, depth: int = 0) -> views.RetryPlan:
+        """The whole plan, with the checks that need the source. `depth` counts further frames up to the user's call."""
         planned = self.revise(client, earlier, options, dry_run=True)
         plan = cast("views.RetryPlan", planned["plan"])
-        warn(planned.get("warnings", []))
-        check_numbered_calls(plan, self.scope.nodes)
+        warn(planned.get("warnings", []), depth)
+        check_numbered_calls(plan, self.scope.nodes, depth)
         return plan
 
     def revise(
@@ -186,7 +186,7 @@ def naming_keywords() -> Iterator[None]:
         raise type(error)(error.status, error.kind, detail) from None
 
 
-def check_numbered_calls(plan: views.RetryPlan, nodes: Mapping[str, Any]) -> None:
+def check_numbered_calls(plan: views.RetryPlan, nodes: Mapping[str, Any], depth: int) -> None:
     """Calls of one task are named by their position, so after a shift, each has the idempotency key of another."""
 
     def task_of(node: str) -> str:
@@ -207,7 +207,7 @@ def check_numbered_calls(plan: views.RetryPlan, nodes: Mapping[str, Any]) -> Non
             )
         if count > 1:
             message = f"{count} calls of {task} run again with new arguments; they are matched by position, so {advice}"
-            warnings.warn(message, GraphWarning, stacklevel=4)
+            warnings.warn(message, GraphWarning, stacklevel=4 + depth)
 
 
 def check_param(name: str, value: Any, declared: Mapping[str, Any]) -> None:
@@ -253,6 +253,6 @@ def argument_sizes(nodes: dict[str, Any]) -> Iterator[tuple[str, int]]:
             yield f"{function.__name__}(): argument {name}", len(json.dumps(value, separators=(",", ":")))
 
 
-def warn(found: Sequence[views.WarningView]) -> None:
+def warn(found: Sequence[views.WarningView], depth: int = 0) -> None:
     for warning in found:
-        warnings.warn(printable(f"{warning['path']}: {warning['message']}"), GraphWarning, stacklevel=4)
+        warnings.warn(printable(f"{warning['path']}: {warning['message']}"), GraphWarning, stacklevel=4 + depth)

@@ -82,7 +82,7 @@ pub(crate) fn free_inodes(disk: &Arc<dyn Disk>, data: &Path, retention: Retentio
     }
 }
 
-/// The handle to the log store. Only [`close`](Self::close) waits for the disk or the object store.
+/// The handle to the log store. Only [`finish`](Self::finish) waits for the disk or the object store.
 pub(crate) struct LogStore {
     shared: Arc<Shared>,
     reads: mpsc::Sender<(AttemptRef, LogRequest)>,

@@ -11,8 +11,7 @@ async fn after_following_a_leader_a_forager_refuses_other_clusters_even_after_a_
         let (fixture, mut own, mut foreign) = (Fixture::new(), Queen::new(1).await, Queen::new(2).await);
         (own.headers, foreign.headers) = (vec![(header, "a")], vec![(header, "b")]);
         let forager = start(fixture.config(&[&own, &foreign])).await;
-        let mut early = foreign.session().await;
-        early.hello().await;
+        let mut early = foreign.greeted().await;
         let (mut session, _) = own.lead(3).await;
         early.wait_closed().await;
         forager.stop();
@@ -21,8 +20,11 @@ async fn after_following_a_leader_a_forager_refuses_other_clusters_even_after_a_
 
         let (mut own, mut foreign) = (Queen::new(1).await, Queen::new(2).await);
         (own.headers, foreign.headers) = (vec![(header, "a")], vec![(header, "b")]);
-        let _forager = start(fixture.config(&[&own, &foreign])).await;
+        let forager = start(fixture.config(&[&own, &foreign])).await;
         foreign.session().await.wait_closed().await;
         assert_eq!(own.lead(4).await.1.epoch_seen, Epoch(4));
+        // Otherwise it would keep dialing ports that the next round's queens can get.
+        forager.stop();
+        forager.wait().await.expect("it was asked to stop");
     }
 }

@@ -289,6 +289,17 @@ impl Queen {
         }
     }
 
+    /// Waits for a session that begins with a hello, and takes that. A forager may have abandoned a connection whose end
+    /// has not arrived yet.
+    pub(crate) async fn greeted(&mut self) -> Session {
+        loop {
+            let mut session = self.session().await;
+            if matches!(session.next().await, Some(ForagerMessage::Hello(_))) {
+                return session;
+            }
+        }
+    }
+
     /// Accepts a connection and does not answer it.
     pub(crate) async fn accept(&mut self) -> antfarm_env::Stream {
         timeout(TIMEOUT, self.listener.accept()).await.expect("a forager connects").expect("it listens").0
@@ -335,11 +346,7 @@ impl Queen {
     /// Accepts a forager, acts as its leader in `epoch`, and grants it a one-minute lease. Returns the session and the
     /// forager's hello.
     pub(crate) async fn lead(&mut self, epoch: u64) -> (Session, Hello) {
-        let mut session = self.session().await;
-        // A forager that has exited may have left a connection whose end has not arrived yet.
-        while !matches!(session.next().await, Some(ForagerMessage::Hello(_))) {
-            session = self.session().await;
-        }
+        let mut session = self.greeted().await;
         let hello = session.lead(epoch, Some(60_000)).await;
         (session, hello)
     }

@@ -44,6 +44,9 @@ fn each_failed_attempt_keeps_its_own_files_through_a_revision_and_a_leader_kill(
     };
     assert_eq!(report(&["g/test", "--failed"]), fences()[1]);
     assert_eq!(report(&["g/forgetful", "--failed"]), "why");
+    let reports = fences().iter().map(|fence| fence.len() + 1).sum::<usize>() + "why\ninner\n".len();
+    let counted = cluster.leader().metric("antfarm_kept_file_bytes_total").expect("it is exported");
+    assert_eq!(counted.to_string(), reports.to_string());
     assert_eq!(report(&["g/each.0.inner", "--failed"]), "inner");
     assert!(cluster.antfarm(&["node", "files", "g/test"]).exits(4).stderr.contains("--failed"));
     assert!(

@@ -26,6 +26,13 @@ fn specify(fields: &str, check: impl Fn(&mut Pipeline)) {
     }
 }
 
+/// Like [`specify`], for the rules of feature level 4.
+fn specify_at_level_4(fields: &str, check: impl Fn(&mut Pipeline)) {
+    for units in [State::DEFAULT_WORK_BUDGET, 1] {
+        check(&mut Pipeline::at_level(fields, units, FeatureLevel::V4));
+    }
+}
+
 impl Pipeline {
     fn command(&mut self, command: Command) -> Result<Reply, Refusal> {
         let answer = self.cluster.apply_one(command);

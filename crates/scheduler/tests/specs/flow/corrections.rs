@@ -3,13 +3,8 @@
 use antfarm_model::FeatureLevel;
 use antfarm_scheduler::{AttemptId, GraphState, Refusal, Reply, State, Verdict};
 
+use super::specify_at_level_4 as specify;
 use crate::pipeline::Pipeline;
-
-fn specify(fields: &str, check: impl Fn(&mut Pipeline)) {
-    for units in [State::DEFAULT_WORK_BUDGET, 1] {
-        check(&mut Pipeline::at_level(fields, units, FeatureLevel::V4));
-    }
-}
 
 const RECORDED: Result<Reply, Refusal> = Ok(Reply::Decided { new: true });
 

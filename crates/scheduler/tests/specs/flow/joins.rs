@@ -4,6 +4,7 @@ use antfarm_model::FeatureLevel;
 use antfarm_scheduler::{Refusal, State};
 use expect_test::expect;
 
+use super::specify_at_level_4 as specify;
 use crate::cluster::submission;
 use crate::pipeline::Pipeline;
 
@@ -11,12 +12,6 @@ const NESTED: &str = "on_failure: continue, nodes: {build: {tool: work},
     stage: {tool: work, if: results.build > 0}, migrate: {tool: work, if: results.stage > 0},
     ship: {tool: work, when: any_succeeded, after: [stage, migrate]}, tell: {tool: work, after: ship},
     clean: {tool: work, when: always}, last: {tool: work, after: clean}}";
-
-fn specify(graph: &str, check: impl Fn(&mut Pipeline)) {
-    for units in [State::DEFAULT_WORK_BUDGET, 1] {
-        check(&mut Pipeline::at_level(graph, units, FeatureLevel::V4));
-    }
-}
 
 #[test]
 fn it_runs_if_only_the_inner_branch_is_skipped() {

@@ -11,17 +11,12 @@ use antfarm_scheduler::{
 };
 use expect_test::expect;
 
+use super::specify_at_level_4 as specify;
 use crate::cluster::{name, submission};
 use crate::pipeline::{GRAPH, Pipeline};
 
 const STARTED: Result<Reply, Refusal> = Ok(Reply::Retried { new: true });
 const UNCHANGED: Result<Reply, Refusal> = Ok(Reply::Retried { new: false });
-
-fn specify(fields: &str, check: impl Fn(&mut Pipeline)) {
-    for units in [State::DEFAULT_WORK_BUDGET, 1] {
-        check(&mut Pipeline::at_level(fields, units, FeatureLevel::V4));
-    }
-}
 
 impl Pipeline {
     /// The plan of a revision, with a line for each step.

@@ -109,8 +109,33 @@ impl<'de> Deserialize<'de> for Namespace {
 pub struct StoreMarker {
     /// The cluster that wrote the object.
     pub namespace: Namespace,
-    /// A random number that the cluster's leader chose.
+    /// The lower half is random, and identifies the store. The upper half counts the marker's renewals.
     pub id: u64,
+}
+
+impl StoreMarker {
+    const RENEWAL: u64 = 1 << 32;
+
+    /// The same marker before any renewal. Its object is never deleted.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn first(self) -> Self {
+        Self { id: self.id % Self::RENEWAL, ..self }
+    }
+
+    /// The marker that replaces this one in the same store, so that earlier copies of the store lack it.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn renewed(self) -> Self {
+        Self { id: self.id.checked_add(Self::RENEWAL).unwrap_or(self.first().id + Self::RENEWAL), ..self }
+    }
+
+    /// Whether this marker is a later renewal of `other`. The count wraps, because version 0.2.0 began it at random.
+    #[doc(hidden)]
+    pub fn supersedes(self, other: Self) -> bool {
+        let is_ahead = other == other.first() || self.id.wrapping_sub(other.id).cast_signed() > 0;
+        self.first() == other.first() && self != self.first() && is_ahead
+    }
 }
 
 /// Locates the objects of one attempt in the store. No two attempts have the same key.
@@ -144,6 +169,17 @@ pub struct Outputs {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_renewal_supersedes_only_earlier_markers_of_its_store_also_when_the_count_wraps() {
+        let marker = |id| StoreMarker { namespace: Namespace([1, 2]), id };
+        for id in [7, 1 << 40, u64::MAX / 2, u64::MAX - (1 << 32), u64::MAX] {
+            let (old, new) = (marker(id), marker(id).renewed().renewed());
+            assert!(new.first() == old.first() && new.supersedes(old) && new.supersedes(old.first()), "{id}");
+            assert!(!old.supersedes(new) && !new.supersedes(new) && !old.first().supersedes(new), "{id}");
+            assert!(!new.supersedes(marker(id ^ 1)), "{id}");
+        }
+    }
 
     #[test]
     fn a_namespace_has_exactly_one_spelling() {

@@ -180,6 +180,12 @@ bugs! {
         "S32: changed work runs again";
     73 SweepIgnoresRevision: "The files of a kept result count as garbage once a revision renumbers its node.",
         "S41: needed objects are never deleted";
+    74 MarkerNotRenewed: "The leader never renews the store's marker, so a copy passes for the live store.",
+        "L17: a copy of the store is told from the live one";
+    75 MissingOutputsUnnoticed: "A leader on an incomplete copy of the store raises no alarm.",
+        "L17: a copy of the store is told from the live one";
+    76 OutputsWaitForArchive: "Expired outputs are deleted only after a write to the archive, which a full store refuses.",
+        "L14: finished graphs are archived";
 }
 
 impl Bug {

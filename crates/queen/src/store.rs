@@ -1,19 +1,25 @@
 //! This queen's access to the object store, and what it knows about the store's health.
 
 mod check;
+mod missing;
 mod reports;
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use std::time::Duration;
 
 use antfarm_env::Env;
 use antfarm_model::Name;
 use antfarm_protocol::{ForagerStore, StoreStatus, Transfer};
 use antfarm_scheduler::AttemptId;
 use antfarm_store::{ConfigError, Store, StoreError};
+use tokio::time::Instant;
 
 use crate::config::QueenOptions;
 pub(crate) use check::{Check, run};
+pub(crate) use missing::Comparison;
 pub(crate) use reports::{ForagerReport, Reports, SharedReports};
+
+const WRITE_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The store of one queen. No method waits for the store or for the state.
 pub(crate) struct StoreHandle {
@@ -90,6 +96,17 @@ impl StoreHandle {
             reports.lock().write_error = result.err().map(|error| error.to_string());
         }
         is_written
+    }
+
+    /// Whether a client's request may test a write now. Any reader can ask, so the rate is limited while writes work.
+    pub(crate) fn begin_write_check(&self) -> bool {
+        let Some(reports) = lock(&self.reports).upgrade() else { return true };
+        let mut reports = reports.lock();
+        let is_due = reports.write_checked_at.is_none_or(|at| at.elapsed() >= WRITE_CHECK_INTERVAL);
+        if is_due {
+            reports.write_checked_at = Some(Instant::now());
+        }
+        is_due || reports.write_error.is_some()
     }
 
     /// Starts the reports of a new leadership. They are visible until the returned value is dropped.

@@ -82,6 +82,8 @@ pub enum Rule {
     FailedRetention,
     /// A schedule's triggered run may have parameters of its own.
     TriggerParams,
+    /// The leader renews the store's marker, and may delete expired outputs before their graph is archived.
+    StoreUpkeep,
 }
 
 impl Rule {
@@ -122,6 +124,7 @@ impl Rule {
             | Self::Revisions
             | Self::FailedRetention
             | Self::TriggerParams
+            | Self::StoreUpkeep
             | Self::AnySucceeded => FeatureLevel::V4,
         }
     }
@@ -152,6 +155,8 @@ pub enum Capability {
     Resources,
     /// Obeys a node's [`LaunchOptions`](antfarm_model::LaunchOptions), or refuses the attempt.
     LaunchOptions,
+    /// Continues its transfers when the store's marker is renewed.
+    Renewals,
 }
 
 impl Capability {
@@ -161,7 +166,7 @@ impl Capability {
             >= match self {
                 Self::LargeArguments | Self::LogOffsets | Self::DisconnectGrace => ProtocolLevel::V2,
                 Self::ItemKeys | Self::RestoreReports | Self::Files | Self::Resources => ProtocolLevel::V3,
-                Self::LaunchOptions => ProtocolLevel::V4,
+                Self::LaunchOptions | Self::Renewals => ProtocolLevel::V4,
             }
     }
 }

@@ -81,8 +81,9 @@ pub use machine::{Pending, Subjects};
 #[doc(hidden)]
 pub use state::{
     ApprovalAnswer, ArchiveRoot, BackupRecord, Backups, Child, ConditionState, DrillHistory, DrillResult, DrillRun,
-    ForagerCapacity, Observed, PlacedInput, Predecessor, Request, RequestAnswer, RequestCounts, RequestError,
-    RequestId, Reservation, RestorePause, RetryReason, Revision, Stage, StoredBundle, TokenChange, Tool, UsageTotals,
+    ForagerCapacity, Observed, OutputsHorizon, PlacedInput, Predecessor, Request, RequestAnswer, RequestCounts,
+    RequestError, RequestId, Reservation, RestorePause, RetryReason, Revision, Stage, StoredBundle, TokenChange, Tool,
+    UsageTotals,
 };
 #[doc(hidden)]
 pub use storage::Loader;

@@ -48,7 +48,7 @@ use crate::levels::Rule;
 pub(crate) use access::Access;
 pub use access::{Stamp, Token};
 pub(crate) use archive::Archive;
-pub use archive::{ArchiveRoot, TokenChange};
+pub use archive::{ArchiveRoot, OutputsHorizon, TokenChange};
 pub(crate) use arguments::{Template, render_leniently};
 pub(crate) use backlog::{Backlog, Change, Checkpoint, Edges, Settled, Task};
 pub use backups::{BackupRecord, Backups};

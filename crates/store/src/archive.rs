@@ -15,6 +15,7 @@ mod expiry;
 mod fuzz;
 mod graph;
 mod keys;
+mod lineage;
 mod page;
 mod table;
 #[cfg(test)]
@@ -30,6 +31,7 @@ use crate::{Store, StoreError};
 pub use batch::{Batch, Extent};
 pub use graph::{ArchivedGraph, ArchivedLog};
 pub use keys::Cursor;
+pub use lineage::Inheritance;
 pub use page::{Entry, Page};
 
 /// Maximum number of tables that one lookup reads at once.

@@ -16,6 +16,7 @@ mod heartbeat;
 mod keys;
 mod listing;
 mod log;
+mod markers;
 mod pool;
 mod read;
 mod requests;
@@ -26,7 +27,7 @@ mod tests;
 mod transfer;
 mod upload;
 
-pub use archive::{Archive, ArchiveError, ArchivedGraph, ArchivedLog, Batch, Cursor, Entry, Extent, Page};
+pub use archive::{Archive, ArchiveError, ArchivedGraph, ArchivedLog, Batch, Cursor, Entry, Extent, Inheritance, Page};
 pub use backend::{
     Backend, BackendError, Children, InjectedBackend, MemoryBackend, MemoryObjects, directory_requests,
     is_credential_variable,
@@ -39,6 +40,8 @@ pub use error::{ReadError, StoreError};
 pub use heartbeat::Heartbeat;
 pub use listing::{ListedFile, Listing};
 pub use log::{Log, Slice, StoredLog};
+#[doc(hidden)]
+pub use markers::Identity;
 #[doc(hidden)]
 pub use requests::Operation;
 pub use store::{Store, Usage};

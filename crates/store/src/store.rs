@@ -1,11 +1,11 @@
-//! The handle to a store, and its requests for markers, logs, listing and deletion.
+//! The handle to a store, and its requests for logs, listing and deletion.
 
 use std::fmt;
 use std::ops::AddAssign;
 use std::sync::Arc;
 
 use antfarm_env::Env;
-use antfarm_model::{GraphNo, Namespace, ObjectKey, StoreMarker};
+use antfarm_model::{GraphNo, Namespace, ObjectKey};
 use bytes::Bytes;
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use tokio::sync::watch;
@@ -21,8 +21,6 @@ use crate::transfer::Memory;
 use crate::{Backend, BackendError, Children, ConfigError, StoreConfig, StoreError, keys};
 
 const MAX_LOG_BYTES: u64 = 2 << 20;
-
-const MAX_MARKER_BYTES: u64 = 64;
 
 /// The number of prefixes that one count or deletion lists at a time.
 const CONCURRENT_LISTS: usize = 8;
@@ -86,16 +84,6 @@ impl Store {
     /// The store's URL.
     pub fn url(&self) -> &str {
         &self.url
-    }
-
-    /// Writes a marker. This also creates the directory of a file store.
-    pub async fn write_marker(&self, marker: StoreMarker) -> Result<(), StoreError> {
-        self.put(&keys::marker(marker), Bytes::from_static(b"antfarm\n")).await
-    }
-
-    /// Whether the store has this marker.
-    pub async fn has_marker(&self, marker: StoreMarker) -> Result<bool, StoreError> {
-        Ok(self.get(&keys::marker(marker), None, MAX_MARKER_BYTES).await?.is_some())
     }
 
     /// The clusters that have objects, in order.

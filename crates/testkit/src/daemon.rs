@@ -43,6 +43,11 @@ impl Daemon {
         self.process.name()
     }
 
+    /// The daemon's configuration file.
+    pub fn config(&self) -> &Path {
+        self.process.config()
+    }
+
     /// The pid of the daemon's process. Panics if there is no process.
     pub fn pid(&self) -> i32 {
         self.process.pid().unwrap_or_else(|| panic!("{} is not running", self.name()))

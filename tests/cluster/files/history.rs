@@ -23,7 +23,7 @@ fn forgetful(s3: &S3Server) -> Site {
 
 #[test]
 #[ignore = "needs root, SeaweedFS and curl"]
-fn a_restored_cluster_continues_the_history_including_what_was_archived_after_its_backup() {
+fn a_restored_cluster_continues_the_history_including_what_the_original_and_an_earlier_restore_archived() {
     let (_turn, s3) = (Turn::take(), S3Server::start());
     let fail = |site: &Site, id: &str| {
         site.submit(&json!({"id": id, "nodes": {"only": {"run": "echo $ANTFARM_GRAPH >&2; exit 3"}}}));
@@ -33,7 +33,7 @@ fn a_restored_cluster_continues_the_history_including_what_was_archived_after_it
         site.wait_for(&["graph", "list"], |list| list["graphs"] == json!([]));
         site.wait_for(&["token", "changes"], |list| list["pending"] == 0);
     };
-    let (original, restored) = (forgetful(&s3), forgetful(&s3));
+    let (original, abandoned, restored) = (forgetful(&s3), forgetful(&s3), forgetful(&s3));
     original.launch();
     original.wait_for_stores(&["same"]);
     fail(&original, "before");
@@ -44,10 +44,21 @@ fn a_restored_cluster_continues_the_history_including_what_was_archived_after_it
     s3.wait_for_deletion("/logs/");
     drop(original);
 
-    let config = utf8(restored.queens[0].config());
-    let _ = restored.antfarm(&["cluster", "restore", utf8(&backup), "--config", config]).exits(0);
-    restored.launch();
-    restored.wait_for_stores(&["same"]);
+    let restore = |site: &Site| {
+        let _ =
+            site.antfarm(&["cluster", "restore", utf8(&backup), "--config", utf8(site.queens[0].config())]).exits(0);
+        site.launch();
+        site.wait_for_stores(&["same"]);
+    };
+    // Its changes get higher log indexes than those of the second restore.
+    restore(&abandoned);
+    fail(&abandoned, "one");
+    fail(&abandoned, "two");
+    await_archiving(&abandoned);
+    s3.wait_for_deletion("/logs/");
+    drop(abandoned);
+
+    restore(&restored);
     fail(&restored, "own");
     let manifest = restored.scratch.write("tools.toml", "[tools.'drill-00000000000000ab.t']\ncost_class = 'io'");
     let _ = restored.antfarm(&["tool", "apply", utf8(&manifest)]).exits(0);
@@ -58,8 +69,9 @@ fn a_restored_cluster_continues_the_history_including_what_was_archived_after_it
         table.lines().skip(1).filter_map(|line| Some(line.split_whitespace().nth(position)?.to_owned())).collect()
     };
     let log = |graph: &String| restored.antfarm(&["node", "logs", &format!("{graph}/only")]).exits(0).stdout;
-    assert_eq!(column(&["graph", "list", "--archived"], 0).iter().map(log).collect::<String>(), "own\nafter\nbefore\n");
-    assert_eq!(column(&["token", "changes", "--search", "graph_submitted"], 3), ["own", "after", "before"]);
+    let all = ["own", "two", "one", "after", "before"];
+    assert_eq!(column(&["graph", "list", "--archived"], 0).iter().map(log).collect::<String>(), all.join("\n") + "\n");
+    assert_eq!(column(&["token", "changes", "--search", "graph_submitted"], 3), all);
     let filtered = restored.antfarm(&["token", "changes"]).exits(0);
     assert!(!filtered.stdout.contains("drill-") && filtered.stderr.contains("omitted 1 change"), "{}", filtered.stderr);
     assert_eq!(column(&["token", "changes", "--canaries"], 3)[0], "drill-00000000000000ab.t");

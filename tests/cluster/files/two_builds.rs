@@ -1,12 +1,13 @@
-//! Files in a cluster that is upgraded from 0.1.1.
+//! Files in a cluster that is upgraded from a release.
 
-use antfarm_testkit::{Cluster, binary, wait_until};
+use antfarm_testkit::{Cluster, Scratch, binary, wait_until};
 use anyhow::ensure;
 use serde_json::json;
 use toml::toml;
 
 use super::site::{amend, utf8};
-use crate::operations::two_builds::V0_1_1;
+use super::stored_logs::with_store;
+use crate::operations::two_builds::{V0_1_1, V0_2_0};
 use crate::support::fixtures::{GRAPH_TIMEOUT, single};
 
 #[test]
@@ -54,4 +55,41 @@ fn a_graph_with_files_is_refused_until_the_queens_are_upgraded_and_then_waits_fo
     forager.start_with(&old);
     cluster.submit(&single("plain", "noop", &json!({})));
     cluster.wait_for_success("plain", GRAPH_TIMEOUT);
+}
+
+#[test]
+#[ignore = "needs the released binaries in ANTFARM_RELEASES"]
+fn the_marker_of_version_0_2_0_is_renewed_after_the_upgrade_while_its_forager_keeps_passing_files() {
+    let (shared, old) = (Scratch::new(), V0_2_0.binary());
+    let cluster = with_store(&shared, "", "allow_shell = true").binary(&old).start();
+    let pass_file = |id: &str| {
+        let nodes =
+            json!({"make": {"run": "echo 1 > out", "outputs": "out"}, "use": {"run": "cat out", "inputs": "make"}});
+        cluster.submit(&json!({"id": id, "nodes": nodes}));
+        cluster.wait_for_success(id, GRAPH_TIMEOUT);
+    };
+    pass_file("released");
+    let namespace = cluster.get("/v1/store").and_then(|it| it.ok()).expect("it has a store")["namespace"].clone();
+    let directory = shared.path(&format!("store/{}/markers", namespace.as_str().expect("it has a unique id")));
+    let markers =
+        || -> Vec<_> { std::fs::read_dir(&directory).expect("it exists").flatten().map(|it| it.path()).collect() };
+    let released = markers();
+    for queen in cluster.queens() {
+        queen.kill();
+        queen.start_with(binary());
+        cluster.agrees();
+    }
+    pass_file("mixed");
+    assert_eq!(markers(), released);
+
+    let _ = cluster.antfarm(&["cluster", "upgrade"]).exits(0);
+    wait_until("a renewal to replace the released marker", GRAPH_TIMEOUT, || {
+        ensure!(!markers().contains(&released[0]), "{:?}", markers());
+        Ok(())
+    });
+    pass_file("old-forager");
+    assert!(cluster.forager(1).stop().success());
+    cluster.forager(1).start_with(binary());
+    pass_file("new-forager");
+    assert!(cluster.antfarm(&["node", "files", "released/make"]).exits(0).stdout.contains("out"));
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use antfarm_env::Env;
 use antfarm_model::StoreMarker;
 use antfarm_protocol::{ForagerStore, StoreStatus};
-use antfarm_store::Store;
+use antfarm_store::{Identity, Store};
 use tokio::sync::{mpsc, watch};
 use tokio::time::{sleep, timeout};
 
@@ -51,14 +51,14 @@ impl StoreCheck {
         self.store.as_ref()
     }
 
-    /// If the marker is a new one, transfers stop until it is verified.
+    /// If the marker is that of another store, transfers stop until it is verified. A renewal only starts a check.
     pub(super) fn expect(&self, marker: StoreMarker) {
         self.expected.send_if_modified(|expected| {
-            let is_new = expected.replace(marker) != Some(marker);
-            if is_new {
+            let before = expected.replace(marker);
+            if before.map(StoreMarker::first) != Some(marker.first()) {
                 self.finding.send_replace(Finding::default());
             }
-            is_new
+            before != Some(marker)
         });
     }
 
@@ -150,19 +150,19 @@ async fn follow(
 async fn check(store: Option<&Store>, marker: StoreMarker, is_verified: bool) -> ForagerStore {
     let (status, detail) = match store {
         None => (StoreStatus::Unconfigured, "the forager's configuration has no `store.url`".to_owned()),
-        Some(store) => match store.has_marker(marker).await {
-            Ok(true) if is_verified && let Some(error) = store.write_error() => {
+        Some(store) => match store.identify(marker).await.map(Identity::flaw) {
+            Ok(None) if is_verified && let Some(error) = store.write_error() => {
                 (StoreStatus::Unreachable, error.to_string())
             }
-            Ok(true) => (StoreStatus::Same, store.url().to_owned()),
-            Ok(false) => (StoreStatus::Different, format!("{} does not have the cluster's marker", store.url())),
+            Ok(None) => (StoreStatus::Same, store.url().to_owned()),
+            Ok(Some(flaw)) => (StoreStatus::Different, format!("{} {flaw}", store.url())),
             Err(error) => (StoreStatus::Unreachable, error.to_string()),
         },
     };
     ForagerStore { marker, status, detail: shortened(detail) }
 }
 
-/// Records the result of a check, unless another marker is expected by now. Returns whether the status has changed.
+/// Records the result of a check, unless another marker is expected by now. Returns whether the leader needs it.
 fn publish(
     finding: &watch::Sender<Finding>,
     expected: &watch::Receiver<Option<StoreMarker>>,
@@ -177,6 +177,7 @@ fn publish(
                 StoreStatus::Different | StoreStatus::Unconfigured => false,
                 StoreStatus::Unreachable => finding.is_verified,
             };
-            finding.report.replace(report.clone()).is_none_or(|before| before.status != report.status)
+            let before = finding.report.replace(report.clone());
+            before.is_none_or(|before| (before.marker, before.status) != (report.marker, report.status))
         })
 }

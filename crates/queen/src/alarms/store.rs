@@ -21,6 +21,8 @@ pub(super) struct StoreObservations {
     pub(super) error_for: Duration,
     /// Why this queen does not see the cluster's store.
     pub(super) mismatch: Option<String>,
+    /// What the leader has found missing from it.
+    pub(super) missing: Option<String>,
     pub(super) foragers: ForagerObservations,
     pub(super) forager_errors_for: Duration,
 }
@@ -51,6 +53,7 @@ impl StoreObservations {
             StoreStatus::Different | StoreStatus::Unconfigured if marker.is_some() => (None, Some(detail)),
             StoreStatus::Same | StoreStatus::Different | StoreStatus::Unconfigured => (leader_error(), None),
         };
+        self.missing = store.with_reports(Reports::missing_outputs);
         self.foragers = store.with_reports(ForagerObservations::of);
         tick_while(&mut self.error_for, self.error.is_some());
         let ForagerObservations { delayed, unreachable, .. } = &self.foragers;
@@ -119,5 +122,6 @@ pub(super) fn store_mismatch(observed: &Observations) -> Vec<Alarm> {
         let message = format!("foragers that see another object store: {count} ({first}); {REMEDY}");
         warning(AlarmName::StoreMismatch, None, message)
     });
-    own.into_iter().chain(foragers).collect()
+    let missing = store.missing.clone().map(|message| warning(AlarmName::StoreMismatch, Some(member), message));
+    own.or(missing).into_iter().chain(foragers).collect()
 }

@@ -13,7 +13,7 @@ use std::time::Duration;
 
 use antfarm_model::{Elapsed, Name, Namespace, Series, Span};
 use antfarm_scheduler::{ArchiveCommand, State};
-use antfarm_store::{Archive, ArchiveError, Batch, StoreError};
+use antfarm_store::{Archive, ArchiveError, Batch, Inheritance, StoreError};
 use tokio::sync::oneshot;
 use tokio::time::sleep;
 
@@ -125,7 +125,8 @@ impl Task {
         Ok(())
     }
 
-    /// Returns once a restored cluster has taken over what its predecessor archived after the backup.
+    /// Returns once a restored cluster has taken over what its predecessor, or an earlier restore, archived after the
+    /// backup.
     async fn inherit(&self, series: Series, activity: &'static str) {
         loop {
             let (root, own) = self.context.read(|state| (state.archive(), state.namespace()));
@@ -133,9 +134,13 @@ impl Task {
             let Some(predecessor) = root.predecessor.filter(|_| !has_written) else { return };
             let Some(store) = self.context.shared.store.backups() else { return };
             let take_over = async {
-                let head = store.archive_head(predecessor, series).await?.filter(|head| head.at >= root.horizon);
-                let command = ArchiveCommand::move_head(series, root.head(series), head);
-                Ok(head <= root.head(series) || self.propose(command).await?)
+                let own = Archive { store: store.clone(), head: root.head(series), horizon: root.horizon };
+                let Inheritance { head, diverged } = own.inheritance(predecessor, series).await?;
+                for uid in diverged {
+                    let series = series.as_str();
+                    tracing::warn!(%uid, series, "the archive omits the history of a cluster that ran beside the previous one");
+                }
+                Ok(head == own.head || self.propose(ArchiveCommand::move_head(series, own.head, head)).await?)
             };
             match if root.is_on() { take_over.await } else { Ok(false) } {
                 Ok(true) => return,

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use antfarm_model::{ForagerNo, StoreMarker};
 use antfarm_protocol::{ClusterStore, ForagerStore, StoreStatus, Transfer};
-use antfarm_scheduler::{AttemptId, Command, FilesCommand, State};
+use antfarm_scheduler::{AttemptId, Capability, Command, FilesCommand, Rule, State};
 
 use super::archiver::Archiver;
 use super::backups::Backups;
@@ -70,11 +70,14 @@ impl Files {
         self.reports.lock().foragers.remove(&forager);
     }
 
-    /// Starts announcing the cluster's marker if it has changed. Reports about the previous one are dropped.
+    /// Starts announcing the cluster's marker if it has changed. Reports about another store are dropped.
     pub(super) fn follow_marker(&mut self, sessions: &ActiveSessions) {
         let marker = self.context.read(State::store_marker);
-        if std::mem::replace(&mut self.marker, marker) != marker {
+        let before = std::mem::replace(&mut self.marker, marker);
+        if before != marker {
             self.unannounced.extend(sessions.iter().map(|session| session.forager));
+        }
+        if before.map(StoreMarker::first) != marker.map(StoreMarker::first) {
             self.reports.lock().foragers.values_mut().for_each(|report| report.store = None);
         }
     }
@@ -83,13 +86,17 @@ impl Files {
         let Some(marker) = self.marker else { return };
         for session in std::mem::take(&mut self.unannounced).into_iter().filter_map(|forager| sessions.of(forager)) {
             if let Some(connection) = connections.get_mut(session.id) {
+                // An older forager would restart its transfers at each renewal.
+                let is_old = !connection.supports(Capability::Renewals);
+                let needs_first = is_old && self.context.read(|state| state.follows(Rule::StoreUpkeep));
+                let marker = if needs_first { marker.first() } else { marker };
                 connection.queue(ClusterStore { epoch: self.context.epoch, marker });
             }
         }
     }
 
     pub(super) fn on_store(&mut self, forager: ForagerNo, store: &ForagerStore) {
-        if Some(store.marker) == self.marker {
+        if Some(store.marker.first()) == self.marker.map(StoreMarker::first) {
             let store = ForagerStore { detail: printable(&store.detail), ..*store };
             self.update(forager, |report| report.store = Some(store));
             self.unchecked.insert(forager);

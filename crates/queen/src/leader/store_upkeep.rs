@@ -5,9 +5,10 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use antfarm_model::StoreMarker;
+use antfarm_model::{GraphNo, StoreMarker};
+use antfarm_planted::{Bug, planted};
 use antfarm_protocol::AttemptRef;
-use antfarm_scheduler::{AttemptId, Event, FilesCommand, InstanceState, Instances, Rule, State};
+use antfarm_scheduler::{AttemptId, Event, FilesCommand, InstanceState, Instances, OutputsHorizon, Rule, State};
 use antfarm_store::Store;
 use tokio::sync::oneshot;
 use tokio::time::sleep;
@@ -22,13 +23,16 @@ use crate::store::SharedReports;
 /// Interval between checks whether the cluster can record a marker, and between tries to write one.
 const MARKER_RETRY: Duration = Duration::from_secs(1);
 
+/// Interval between renewals of the marker. A copy of the store that is older than this is not used.
+const RENEWAL_INTERVAL: Duration = Duration::from_secs(30);
+
 /// Interval between heartbeats. They show a restored copy that this cluster still uses its objects.
 const HEARTBEAT_INTERVAL: Duration = Duration::from_mins(1);
 
-/// The delay after a heartbeat that could not be written.
-const HEARTBEAT_RETRY: Duration = Duration::from_secs(2);
+/// The delay after a heartbeat or a renewal that could not be written.
+const WRITE_RETRY: Duration = Duration::from_secs(2);
 
-/// Interval between checks whether backups have released files.
+/// Interval between checks whether backups or retention have released files.
 const PIN_INTERVAL: Duration = Duration::from_secs(1);
 
 /// A handle to the task. Dropping it stops the task.
@@ -47,8 +51,11 @@ impl StoreUpkeep {
         let (shared, own) = (context.shared.clone(), Arc::clone(&hints));
         context.shared.env.spawn(async move {
             let work = async {
+                let is_new = shared.replica.read(State::store_marker).is_none();
                 establish_marker(&shared, &store).await;
                 tokio::join!(
+                    renew_marker(&shared, &store, if is_new { RENEWAL_INTERVAL } else { Duration::ZERO }),
+                    follow_expiry(&shared, &own),
                     write_heartbeats(&shared, &store),
                     follow_pins(&shared, &own),
                     sweeper::run(&shared, &store, &own, &reports)
@@ -66,16 +73,15 @@ impl StoreUpkeep {
     /// Starts a sweep if an applied entry may have made objects unneeded.
     pub(super) fn on_events(&self, events: &[Event]) {
         self.context.read(|state| {
-            let stores_outputs = |graph| state.graph(graph).is_some_and(|graph| graph.shape().has_outputs());
             for event in events {
                 if let Event::GraphRemoved { graph, .. } = event {
                     self.hints.removed(*graph);
                 } else if let Event::Graph { graph, finished: true, .. } = event
-                    && stores_outputs(*graph)
+                    && stores_outputs(state, *graph)
                 {
                     self.hints.check(*graph);
                 } else if let Event::Instances { instances, from, state: to, .. } = event
-                    && stores_outputs(instances.graph)
+                    && stores_outputs(state, instances.graph)
                     && may_abandon_objects(state, instances, *from, *to)
                 {
                     self.hints.check(instances.graph);
@@ -96,6 +102,10 @@ impl StoreUpkeep {
             }
         });
     }
+}
+
+fn stores_outputs(state: &State, graph: GraphNo) -> bool {
+    state.graph(graph).is_some_and(|graph| graph.shape().has_outputs())
 }
 
 /// Whether instances that changed state may have attempts whose objects are no longer needed.
@@ -120,7 +130,7 @@ async fn establish_marker(shared: &Shared, store: &Store) {
     let id = shared.env.random();
     while shared.replica.read(State::store_marker).is_none() {
         if let Some(namespace) = shared.replica.read(|state| state.namespace().filter(|_| state.follows(Rule::Files))) {
-            let marker = StoreMarker { namespace, id };
+            let marker = StoreMarker { namespace, id }.first();
             if shared.store.record_write(store.write_marker(marker).await) {
                 let commands = vec![FilesCommand::SetStore { marker, replaces: None }.into()];
                 if matches!(shared.proposal_queue.propose(commands).await.as_deref(), Ok([Ok(_)])) {
@@ -132,6 +142,41 @@ async fn establish_marker(shared: &Shared, store: &Store) {
     }
 }
 
+/// Replaces the marker periodically, so that only this store has the current one. A new leader does so at once, because
+/// it may be the first to use a copy. Never returns.
+async fn renew_marker(shared: &Shared, store: &Store, mut pause: Duration) {
+    loop {
+        sleep(pause).await;
+        let (may_renew, fence) =
+            shared.replica.read(|state| (state.follows(Rule::StoreUpkeep), state.fence(state.applied().index)));
+        pause = WRITE_RETRY;
+        if may_renew
+            && !planted(Bug::MarkerNotRenewed)
+            && shared.store.latest().verified().is_some()
+            && let Some(marker) = shared.verify_store().await
+            && shared.store.record_write(store.renew_marker(marker, fence).await)
+        {
+            let commands = vec![FilesCommand::SetStore { marker: marker.renewed(), replaces: Some(marker) }.into()];
+            if matches!(shared.proposal_queue.propose(commands).await.as_deref(), Ok([Ok(_)])) {
+                pause = RENEWAL_INTERVAL;
+            }
+        }
+    }
+}
+
+/// Starts a sweep of the graphs whose outputs have expired. Never returns.
+async fn follow_expiry(shared: &Shared, hints: &Hints) {
+    let mut before = OutputsHorizon::default();
+    loop {
+        shared.replica.read(|state| {
+            let now = state.archive().outputs_horizon;
+            let graphs = state.graphs_between(std::mem::replace(&mut before, now), now);
+            graphs.filter(|graph| stores_outputs(state, *graph)).for_each(|graph| hints.check(graph));
+        });
+        sleep(PIN_INTERVAL).await;
+    }
+}
+
 /// Writes a heartbeat whenever one is due and the store has the cluster's marker. Never returns.
 async fn write_heartbeats(shared: &Shared, store: &Store) {
     loop {
@@ -139,7 +184,7 @@ async fn write_heartbeats(shared: &Shared, store: &Store) {
             Some(marker) => shared.store.record_write(shared.write_heartbeat(store, marker).await),
             None => false,
         };
-        sleep(if is_written { HEARTBEAT_INTERVAL } else { HEARTBEAT_RETRY }).await;
+        sleep(if is_written { HEARTBEAT_INTERVAL } else { WRITE_RETRY }).await;
     }
 }
 

@@ -2,19 +2,21 @@
 //!
 //! A sweep lists objects first, and then deletes those that the committed state and its backups do not need. No later
 //! state needs them either, so even a deposed leader deletes only garbage. Hints decide only when and where to look.
+//! The same listings show whether the store lacks committed outputs.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use antfarm_model::{GraphNo, Namespace};
-use antfarm_store::{Store, StoreError};
+use antfarm_model::{GraphNo, Namespace, StoreMarker};
+use antfarm_planted::{Bug, planted};
+use antfarm_store::{ReadError, Store, StoreError};
 use futures_util::{StreamExt as _, stream};
 use tokio::sync::Notify;
 use tokio::time::{sleep, timeout};
 
 use crate::shared::Shared;
-use crate::store::SharedReports;
+use crate::store::{Comparison, SharedReports};
 
 /// The minimum pause before a sweep, so that a burst of hints causes one sweep.
 const MIN_PAUSE: Duration = Duration::from_secs(1);
@@ -93,9 +95,10 @@ impl Hints {
 
 /// Sweeps after each hint and periodically, while this queen's store has the cluster's marker. Never returns.
 pub(super) async fn run(shared: &Shared, store: &Store, hints: &Hints, reports: &SharedReports) {
-    let (due, full_at, examined_from, list_at, pages) = Default::default();
+    let (due, full_at, examined_from, list_at, pages, incomplete) = Default::default();
+    let full_interval = RECHECK_AFTER;
     let mut sweeper =
-        Sweeper { shared, store, hints, due, full_at, full_interval: RECHECK_AFTER, examined_from, list_at, pages };
+        Sweeper { shared, store, hints, due, full_at, full_interval, examined_from, list_at, pages, incomplete };
     let mut pause = MIN_PAUSE;
     loop {
         sleep(pause).await;
@@ -106,7 +109,9 @@ pub(super) async fn run(shared: &Shared, store: &Store, hints: &Hints, reports: 
             (reports.lock().sweep_error, pause) = (None, MIN_PAUSE);
             continue;
         };
-        let error = sweeper.sweep(marker.namespace).await.err();
+        let error = sweeper.sweep(marker).await.err();
+        let incomplete = sweeper.count_incomplete();
+        reports.lock().incomplete = incomplete;
         reports.lock().sweep_error = error.as_ref().map(ToString::to_string);
         if let Some(error) = error {
             tracing::warn!(%error, "cannot delete unneeded objects; retrying");
@@ -136,6 +141,8 @@ struct Sweeper<'a> {
     /// When the next listing of all graphs is due, and how many requests the last one took.
     list_at: Duration,
     pages: u32,
+    /// The graphs whose committed outputs were missing when they were last examined. They stay in `due`.
+    incomplete: BTreeSet<GraphNo>,
 }
 
 /// What a sweep does with a graph that has objects.
@@ -147,34 +154,50 @@ enum Step {
 
 impl Sweeper<'_> {
     /// Returns the first error. The graphs that were not swept stay due.
-    async fn sweep(&mut self, namespace: Namespace) -> Result<(), StoreError> {
+    async fn sweep(&mut self, marker: StoreMarker) -> Result<(), StoreError> {
         let now = self.shared.env.monotonic();
         let removed = std::mem::take(&mut *self.hints.removed_graphs());
         // Looking for one graph's objects costs a request, as one page of the listing does.
         let is_cheaper = removed.len() > self.pages as usize || removed.len() == MAX_REMOVED;
-        let listed =
-            if is_cheaper || self.list_at.min(self.full_at) <= now { Some(self.list(namespace).await?) } else { None };
+        let needs_listing = is_cheaper || self.list_at.min(self.full_at) <= now;
+        let mut candidates = if needs_listing { self.list(marker.namespace).await? } else { Vec::from_iter(removed) };
         let hinted = std::mem::take(&mut *self.hints.graphs());
-        let candidates = listed.unwrap_or_else(|| {
-            let due = self.due.iter().filter(|(_, at)| **at <= now).map(|(graph, _)| graph);
-            removed.iter().chain(&hinted).chain(due).copied().collect::<BTreeSet<_>>().into_iter().collect()
-        });
+        candidates.extend(self.due.iter().filter(|(_, at)| **at <= now).map(|(graph, _)| graph).chain(&hinted));
+        if self.full_at <= now {
+            candidates.extend(self.shared.graphs_with_outputs().into_iter().map(|(graph, _)| graph));
+        }
+        candidates.sort_unstable();
+        candidates.dedup();
         let steps = self.plan(&candidates, &hinted, now);
         let (shared, store) = (self.shared, self.store);
         let work: Vec<_> =
-            steps.into_iter().map(|(graph, step)| sweep_graph(shared, store, namespace, graph, step)).collect();
+            steps.into_iter().map(|(graph, step)| sweep_graph(shared, store, marker, graph, step)).collect();
         let mut results = stream::iter(work).buffer_unordered(MAX_CONCURRENT);
         let mut errors = Vec::new();
         while errors.len() < MAX_FAILURES
             && let Some((graph, result)) = results.next().await
         {
-            match result {
-                Ok(()) if hinted.contains(&graph) => drop(self.due.insert(graph, now + RECHECK_AFTER)),
-                Ok(()) => drop(self.due.remove(&graph)),
-                Err(error) => errors.push(error),
+            let Ok(is_complete) = result.map_err(|error| errors.push(error)) else { continue };
+            if is_complete {
+                self.incomplete.remove(&graph);
+            } else {
+                self.incomplete.insert(graph);
+            }
+            if hinted.contains(&graph) || !is_complete {
+                self.due.insert(graph, now + RECHECK_AFTER);
+            } else {
+                self.due.remove(&graph);
             }
         }
         errors.into_iter().next().map_or(Ok(()), Err)
+    }
+
+    /// The number of incomplete graphs that the state still has, and the id of the newest.
+    fn count_incomplete(&mut self) -> Option<(usize, String)> {
+        self.shared.replica.read(|state| {
+            self.incomplete.retain(|graph| state.graph(*graph).is_some());
+            Some((self.incomplete.len(), state.graph(*self.incomplete.last()?)?.shape().graph().id.to_string()))
+        })
     }
 
     /// The graphs that have objects. However many they are, periodic listings make about one request a minute.
@@ -190,8 +213,8 @@ impl Sweeper<'_> {
         let (mut steps, mut with_outputs) = (Vec::new(), BTreeSet::new());
         for some in listed.chunks(LOOKUPS_PER_LOCK) {
             self.shared.replica.read(|state| {
-                for &graph in some.iter().filter(|graph| !state.backups().pins(**graph)) {
-                    if state.is_graph_gone(graph) {
+                for &graph in some {
+                    if state.is_graph_gone(graph) && !state.backups().pins(graph) {
                         steps.push((graph, Step::DeleteGraph));
                     } else if state.graph(graph).is_some_and(|record| record.shape().has_outputs()) {
                         with_outputs.insert(graph);
@@ -220,29 +243,26 @@ impl Sweeper<'_> {
     }
 }
 
+/// Also returns whether the store has the graph's committed outputs.
 async fn sweep_graph(
     shared: &Shared,
     store: &Store,
-    namespace: Namespace,
+    marker: StoreMarker,
     graph: GraphNo,
     step: Step,
-) -> (GraphNo, Result<(), StoreError>) {
+) -> (GraphNo, Result<bool, StoreError>) {
     let result = match step {
         Step::DeleteGraph => {
-            store.delete_graph(namespace, graph).await.map(|usage| shared.metrics.store_deleted(usage))
+            let deleted = store.delete_graph(marker.namespace, graph).await;
+            deleted.map(|usage| shared.metrics.store_deleted(usage)).map(|()| true)
         }
-        Step::ExamineAttempts => delete_abandoned(shared, store, namespace, graph).await,
+        Step::ExamineAttempts => examine(shared, store, marker, graph).await,
     };
     (graph, result)
 }
 
-async fn delete_abandoned(
-    shared: &Shared,
-    store: &Store,
-    namespace: Namespace,
-    graph: GraphNo,
-) -> Result<(), StoreError> {
-    let listed = store.attempts(namespace, graph).await?;
+async fn examine(shared: &Shared, store: &Store, marker: StoreMarker, graph: GraphNo) -> Result<bool, StoreError> {
+    let Comparison { listed, missing } = shared.compare_outputs(store, marker.namespace, graph).await?;
     for some in listed.chunks(LOOKUPS_PER_LOCK) {
         let unneeded: Vec<_> = shared.replica.read(|state| {
             some.iter().copied().filter(|key| !state.may_need(key) && !state.backups().pins(graph)).collect()
@@ -251,5 +271,14 @@ async fn delete_abandoned(
             shared.metrics.store_deleted(store.delete_attempt(key).await?);
         }
     }
-    Ok(())
+    let Some(missing) = missing.filter(|_| !planted(Bug::MissingOutputsUnnoticed)) else { return Ok(true) };
+    if store.complete_after(marker).await?.is_none_or(|accepted| missing.key.fence <= accepted) {
+        return Ok(true);
+    }
+    // A shared file system can list a directory from its cache.
+    match store.listing(&missing).await {
+        Ok(_) => Ok(true),
+        Err(ReadError::Gone | ReadError::Corrupt) => Ok(false),
+        Err(ReadError::Store(error)) => Err(error),
+    }
 }

@@ -6,7 +6,7 @@ use antfarm_model::{Namespace, StoreMarker};
 use antfarm_protocol::StoreStatus;
 use antfarm_replication::health;
 use antfarm_scheduler::{Rule, State};
-use antfarm_store::{Heartbeat, Store, StoreError};
+use antfarm_store::{Heartbeat, Identity, Store, StoreError};
 use tokio::time::{sleep, timeout};
 
 use crate::shared::Shared;
@@ -110,11 +110,17 @@ impl Shared {
 
 async fn look_for(store: &Store, marker: Option<StoreMarker>, is_upgraded: bool) -> (StoreStatus, String) {
     let url = store.url();
-    match (timeout(TIMEOUT, store.has_marker(marker.unwrap_or(PROBE))).await, marker) {
+    let flaw = async {
+        match marker {
+            Some(marker) => store.identify(marker).await.map(Identity::flaw),
+            None => store.has_marker(PROBE).await.map(|_| None),
+        }
+    };
+    match (timeout(TIMEOUT, flaw).await, marker) {
         (Err(_), _) => (StoreStatus::Unreachable, format!("{url} did not respond within {} s", TIMEOUT.as_secs())),
         (Ok(Err(error)), _) => (StoreStatus::Unreachable, error.to_string()),
-        (Ok(Ok(true)), Some(_)) => (StoreStatus::Same, url.to_owned()),
-        (Ok(Ok(false)), Some(_)) => (StoreStatus::Different, format!("{url} lacks the cluster's marker")),
+        (Ok(Ok(None)), Some(_)) => (StoreStatus::Same, url.to_owned()),
+        (Ok(Ok(Some(flaw))), Some(_)) => (StoreStatus::Different, format!("{url} {flaw}")),
         (Ok(Ok(_)), None) if is_upgraded => {
             (StoreStatus::Different, format!("{url} is not in use until a leader has written the cluster's marker"))
         }

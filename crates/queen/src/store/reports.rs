@@ -6,6 +6,7 @@ use std::sync::{Mutex, MutexGuard};
 use antfarm_model::{ForagerNo, Name, Span};
 use antfarm_protocol::{ForagerStore, StoreStatus, Transfer};
 use antfarm_scheduler::AttemptId;
+use tokio::time::Instant;
 
 /// Written by the leader's tasks, and read for alarms, metrics and API responses.
 #[derive(Default)]
@@ -24,8 +25,12 @@ pub(crate) struct Reports {
     pub(crate) foragers: BTreeMap<ForagerNo, ForagerReport>,
     /// Why the latest write of the marker or the heartbeat failed.
     pub(crate) write_error: Option<String>,
+    /// When a client last had the leader test a write.
+    pub(crate) write_checked_at: Option<Instant>,
     /// Why the latest sweep failed.
     pub(crate) sweep_error: Option<String>,
+    /// How many graphs have committed outputs that the store lacks, and the id of the newest.
+    pub(crate) incomplete: Option<(usize, String)>,
     /// Why the latest round of each of the archiver's activities failed.
     pub(crate) archive_errors: BTreeMap<&'static str, String>,
     /// How long the oldest graph has been due for archiving.
@@ -43,6 +48,15 @@ pub(crate) struct ForagerReport {
 }
 
 impl Reports {
+    /// Describes `incomplete`, and what to do about it.
+    pub(crate) fn missing_outputs(&self) -> Option<String> {
+        let (count, newest) = self.incomplete.as_ref()?;
+        Some(format!(
+            "graphs with committed outputs that the store lacks: {count} ({newest}); if the store was copied, copy the \
+             missing objects too, or run `antfarm store adopt` to give them up"
+        ))
+    }
+
     /// The foragers that cannot read from the store or write to it, each with its name and its error.
     pub(crate) fn failing_foragers(&self) -> Vec<(ForagerNo, Name, String)> {
         let failing = self.foragers.iter().filter_map(|(no, one)| {

@@ -38,7 +38,7 @@ async fn wait_for_fences<const N: usize>(backend: &MemoryBackend, attempts: [Att
 }
 
 /// Runs the graph `g` to its end.
-async fn produce(cluster: &Cluster, backend: &MemoryBackend) -> (Producer, AttemptRef) {
+pub(crate) async fn produce(cluster: &Cluster, backend: &MemoryBackend) -> (Producer, AttemptRef) {
     let mut producer = Producer::connect(cluster, backend).await;
     submit(cluster, ONE_NODE).await;
     let attempt = producer.assignments(1).await[0];
@@ -68,7 +68,7 @@ async fn the_marker_is_written_once_the_store_responds_and_each_leader_keeps_it_
     sleep(SWEEP_INTERVAL).await;
     assert!(heartbeat().await >= Some(written + 60_000));
     assert_eq!(marker(&cluster).await, first);
-    assert_eq!(backend.keys().len(), 2, "{:?}", backend.keys());
+    assert_eq!(backend.keys().len(), 4, "the heartbeat, the first marker and two renewals: {:?}", backend.keys());
 }
 
 #[tokio::test(start_paused = true)]
@@ -181,7 +181,7 @@ async fn a_leader_with_another_store_or_none_raises_an_alarm_and_changes_no_stor
     let before = (objects(&backend), other.keys());
     backend.set_available(false);
     cluster.client().delete_graph("g").await.expect("it has finished");
-    for (replacement, cause) in [(Some(&other), "lacks the cluster's marker"), (None, "store.url is not set")] {
+    for (replacement, cause) in [(Some(&other), "does not have the cluster's marker"), (None, "store.url is not set")] {
         cluster.stop(1).await;
         cluster.options(1).set_store_backend(replacement.map(|it| Arc::new(it.clone()) as Arc<dyn Backend>));
         backend.set_available(true);

@@ -42,6 +42,7 @@ mod settings;
 mod slow_clients;
 mod storage_failure;
 mod store;
+mod store_copies;
 mod store_costs;
 mod sub_graphs;
 mod submissions;

@@ -120,9 +120,9 @@ pub(crate) fn store(cluster: &Cluster, backend: &MemoryBackend) -> Store {
     Store::with_backend(Arc::new(backend.clone()), "memory://store", Env::new(cluster.clocks.without_stalls()))
 }
 
-/// Waits until the cluster has committed its store's marker.
+/// Waits until the cluster has committed its store's marker, and returns it without its renewals.
 pub(crate) async fn marker(cluster: &Cluster) -> StoreMarker {
-    wait_for(async || cluster.queen(cluster.leader().await).read(State::store_marker)).await
+    wait_for(async || cluster.queen(cluster.leader().await).read(State::store_marker)).await.first()
 }
 
 pub(crate) async fn wait_for<T>(mut find: impl AsyncFnMut() -> Option<T>) -> T {

@@ -148,3 +148,18 @@ async fn a_leader_without_a_quorum_prunes_nothing_and_no_queen_previews_from_sta
     assert_eq!(prune(&cluster, leader, OTHER, r#"{"force": true}"#).await.status(), 503);
     assert_eq!(other_keys(&backend).len(), 4);
 }
+
+#[tokio::test(start_paused = true)]
+async fn checks_of_a_working_store_write_to_it_at_most_once_a_second() {
+    let backend = MemoryBackend::default();
+    let cluster = Cluster::with_store(1, &backend, &[]).await;
+    let (namespace, store) = (marker(&cluster).await.namespace, store(&cluster, &backend));
+    let mut written = Vec::new();
+    for pause_ms in [5_000, 100, 100, 1_000] {
+        tokio::time::sleep(std::time::Duration::from_millis(pause_ms)).await;
+        assert_eq!(cluster.client().check_store().await.expect("it responds").status(), StoreStatus::Same);
+        written.push(store.heartbeat(namespace).await.expect("it is available"));
+    }
+    written.dedup();
+    assert_eq!(written.len(), 2, "{written:?}");
+}

@@ -15,6 +15,9 @@ impl Step<'_> {
                 (root.failed_retention, root.default_failed_retention) = (configured, default);
             }
             ArchiveCommand::Expire(horizon) => root.horizon = root.horizon.max(now.min(*horizon)),
+            ArchiveCommand::ExpireOutputs => {
+                self.state.core.files.archive.root.outputs_horizon = self.state.outputs_horizon_at(now);
+            }
             ArchiveCommand::Graphs { replaces, head, archived } => {
                 for &(graph, run) in archived {
                     let record = self.graph(graph)?;

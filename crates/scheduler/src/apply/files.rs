@@ -5,6 +5,7 @@ use antfarm_model::{ForagerNo, StoreMarker};
 use super::{Answer, Step};
 use crate::command::{FilesCommand, Refusal};
 use crate::index::Timer;
+use crate::levels::Rule;
 use crate::state::{AttemptId, CancelReason, InstanceId, InstanceState, Reply};
 
 impl Step<'_> {
@@ -23,7 +24,11 @@ impl Step<'_> {
     }
 
     fn set_store(&mut self, marker: StoreMarker, replaces: Option<StoreMarker>) -> Answer {
-        let is_expected = [replaces, Some(marker)].contains(&self.state.store_marker());
+        let current = self.state.store_marker();
+        // A renewal must not void an adoption that was proposed before it.
+        let is_renewed = self.state.follows(Rule::StoreUpkeep)
+            && current.zip(replaces).is_some_and(|(now, seen)| now.supersedes(seen) && marker.first() != now.first());
+        let is_expected = is_renewed || [replaces, Some(marker)].contains(&current);
         if !is_expected || self.state.namespace() != Some(marker.namespace) {
             return Err(Refusal::StoreChanged);
         }

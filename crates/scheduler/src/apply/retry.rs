@@ -93,6 +93,8 @@ impl State {
             Err(Refusal::UnknownInstance)
         } else if record.finished_at.is_none() {
             Err(Refusal::GraphUnfinished)
+        } else if self.has_expired_outputs(record) {
+            Err(Refusal::RetentionEnded)
         } else if self.open_attempts(graph).next().is_some() {
             Err(Refusal::AttemptsStopping)
         } else {

@@ -37,6 +37,9 @@ pub enum ArchiveCommand {
         /// The cluster's default. The first leader of a new cluster chooses it, and later ones repeat it.
         default: Option<Span>,
     },
+    /// Gives up the outputs of the graphs whose retention has ended, so that a store without room for the archive can
+    /// be emptied. Those graphs can no longer be retried. Needs feature level 4.
+    ExpireOutputs,
 }
 
 impl ArchiveCommand {

@@ -342,6 +342,9 @@ pub enum Refusal {
         /// The graph's current run.
         current: u32,
     },
+    /// The graph only waits for the archive, and its outputs may have been deleted.
+    #[error("the graph's retention has ended, and it only waits to be archived: submit it again under another id")]
+    RetentionEnded,
     /// The limit on a graph's revisions is reached.
     #[error("a graph has at most {0} revisions: submit the document under another id")]
     TooManyRevisions(u32),

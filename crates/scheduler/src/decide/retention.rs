@@ -6,7 +6,7 @@ use super::Now;
 use super::in_flight::InFlight;
 use crate::command::Command;
 use crate::machine::State;
-use crate::state::Policy;
+use crate::state::{GraphRecord, OutputsHorizon, Policy};
 
 /// Maximum number of graphs that one decision removes.
 const MAX_REMOVALS: usize = 256;
@@ -63,6 +63,32 @@ impl State {
     #[doc(hidden)]
     pub fn failed_graph_count(&self) -> usize {
         self.index.finished.failed.len()
+    }
+
+    /// Whether [`ExpireOutputs`](crate::ArchiveCommand::ExpireOutputs) has covered the graph. That never changes back.
+    #[doc(hidden)]
+    pub fn has_expired_outputs(&self, graph: &GraphRecord) -> bool {
+        let OutputsHorizon { ordinary, failed } = self.core.files.archive.root.outputs_horizon;
+        graph.finished_at.is_some_and(|(_, end)| {
+            end < ordinary && (end < failed || !self.index.finished.failed.contains(&(end, graph.no)))
+        })
+    }
+
+    /// The horizon that `ExpireOutputs` sets at `now`.
+    #[doc(hidden)]
+    pub fn outputs_horizon_at(&self, now: Elapsed) -> OutputsHorizon {
+        let (root, finished) = (self.archive(), self.settings().map(|it| it.policy).unwrap_or_default().retention);
+        let moved = |horizon: Elapsed, retention: Span| horizon.max(Elapsed(now.0.saturating_sub(retention.0)));
+        OutputsHorizon {
+            ordinary: moved(root.outputs_horizon.ordinary, finished),
+            failed: moved(root.outputs_horizon.failed, root.retention_of_failed(finished)),
+        }
+    }
+
+    /// The graphs that a move of the horizon covers. O(1) for each.
+    #[doc(hidden)]
+    pub fn graphs_between(&self, from: OutputsHorizon, to: OutputsHorizon) -> impl Iterator<Item = GraphNo> {
+        self.index.finished.between(from, to)
     }
 
     pub(crate) fn is_idle(&self, graph: GraphNo) -> bool {

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use antfarm_model::{Elapsed, GraphNo, Span};
 
 use crate::collections::of_set;
-use crate::state::GraphState;
+use crate::state::{GraphState, OutputsHorizon};
 
 /// The time at which a graph finished, and the graph.
 type End = (Elapsed, GraphNo);
@@ -37,6 +37,13 @@ impl Finished {
         std::iter::from_fn(move || {
             failed.next_if(|next| ordinary.peek().is_none_or(|other| next < other)).or_else(|| ordinary.next())
         })
+    }
+
+    /// The graphs that `to` covers and `from` does not. O(1) for each.
+    pub(crate) fn between(&self, from: OutputsHorizon, to: OutputsHorizon) -> impl Iterator<Item = GraphNo> {
+        let range = |from: Elapsed, to| (from, GraphNo(0))..(from.max(to), GraphNo(0));
+        let ordinary = self.ordinary.range(range(from.ordinary, to.ordinary));
+        ordinary.chain(self.failed.range(range(from.failed, to.failed))).map(|(_, graph)| *graph)
     }
 
     pub(crate) fn bytes(&self) -> usize {

@@ -53,7 +53,7 @@ impl Offers {
 
     /// Indexes the touched foragers. Returns the changes of their properties.
     pub(super) fn refresh(&mut self, core: &Core) -> Vec<OfferChange> {
-        if std::mem::replace(&mut self.store, core.files.marker) != self.store {
+        if std::mem::replace(&mut self.store, core.files.marker.map(StoreMarker::first)) != self.store {
             self.touched.extend(core.foragers.keys());
         }
         let mut changes = Vec::new();

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use antfarm_model::{ContentDigest, Fence, ForagerNo, GraphNo, Namespace, ObjectKey, StoreMarker};
+use antfarm_model::{ContentDigest, Fence, ForagerNo, GraphNo, Namespace, ObjectKey, Outputs, StoreMarker};
 use antfarm_planted::{Bug, planted};
 
 use super::State;
@@ -10,6 +10,12 @@ use crate::levels::Rule;
 use crate::state::{AttemptId, Backups, Ending, FileSupport, Files, GraphRecord, StoredBundle};
 
 impl GraphRecord {
+    /// The committed outputs of all instances. O(instances).
+    #[doc(hidden)]
+    pub fn committed_outputs(&self) -> impl Iterator<Item = &Outputs> {
+        self.each_instance().filter_map(|(_, instance)| instance.outputs())
+    }
+
     /// Whether the attempt is a recorded failure of a node with `keep_on_failure`, so that its files stay in the store.
     #[doc(hidden)]
     pub fn keeps_files_of(&self, AttemptId { instance: id, fence }: AttemptId) -> bool {
@@ -57,10 +63,11 @@ impl State {
         self.core.files.marker
     }
 
-    /// The marker that a forager's current incarnation has found in its store.
+    /// The marker that a forager's current incarnation has found in its store, or the cluster's renewal of it.
     #[doc(hidden)]
     pub fn forager_store(&self, forager: ForagerNo) -> Option<StoreMarker> {
-        self.forager_record(forager)?.files.as_ref()?.marker
+        let found = self.forager_record(forager)?.files.as_ref()?.marker?;
+        Some(self.store_marker().filter(|current| current.first() == found.first()).unwrap_or(found))
     }
 
     /// Whether the attempt is open, and its forager has reported that it is storing the outputs.
@@ -87,7 +94,7 @@ impl State {
         let is_ahead = key.fence > self.fence(self.applied().index) && !self.is_graph_gone(key.graph);
         let is_open = self.holder(&attempt).is_some() && !planted(Bug::SweepDeletesOpenUpload);
         let is_referenced = || {
-            let graph = self.graph(key.graph)?;
+            let graph = self.graph(key.graph).filter(|graph| !self.has_expired_outputs(graph))?;
             let id =
                 if planted(Bug::SweepIgnoresRevision) { attempt.instance } else { graph.instance_now(&attempt)? };
             let is_committed = self.instance(id)?.1.outputs().is_some_and(|outputs| outputs.key == *key);

@@ -31,8 +31,19 @@ pub struct ArchiveRoot {
     pub failed_retention: Option<Span>,
     /// What an unset `retention.failed` means. Only a cluster that was created at feature level 4 or later has it.
     pub default_failed_retention: Option<Span>,
+    /// Which finished graphs have lost their outputs while they wait for the archive.
+    pub outputs_horizon: OutputsHorizon,
     pub(crate) next_change: u64,
     pub(crate) heads: [Option<BatchId>; Series::ALL.len()],
+}
+
+/// A graph that ended before the time for its outcome has expired outputs. The times never decrease.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+#[doc(hidden)]
+pub struct OutputsHorizon {
+    pub(crate) ordinary: Elapsed,
+    /// For the graphs that failed or expired.
+    pub(crate) failed: Elapsed,
 }
 
 /// A change that a client made with a token.

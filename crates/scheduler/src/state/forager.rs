@@ -151,11 +151,12 @@ impl From<Forager> for ForagerRecord {
 }
 
 impl ForagerRecord {
-    /// The most that the forager supports in a cluster with this store.
+    /// The most that the forager supports in a cluster with this store. A renewal of the marker does not change that.
     pub(crate) fn file_support(&self, store: Option<StoreMarker>) -> FileSupport {
+        let found = self.files.as_ref().and_then(|files| files.marker);
         if !Capability::Files.is_offered_at(self.protocol.unwrap_or(ProtocolLevel::V1)) {
             FileSupport::None
-        } else if store.is_some() && self.files.as_ref().and_then(|files| files.marker) == store {
+        } else if store.zip(found).is_some_and(|(store, found)| store.first() == found.first()) {
             FileSupport::Store
         } else {
             FileSupport::Bundle

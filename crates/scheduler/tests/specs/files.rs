@@ -2,6 +2,7 @@
 
 mod backups;
 mod bundles;
+mod expiry;
 mod formats;
 mod histories;
 mod inputs;

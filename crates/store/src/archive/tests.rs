@@ -3,12 +3,12 @@
 use std::ops::Range;
 use std::sync::{Arc, Mutex};
 
-use antfarm_model::{Elapsed, Fence, GraphNo, Namespace, NodeNo, ObjectKey, StoreMarker};
+use antfarm_model::{Elapsed, Fence, GraphNo, Namespace, NodeNo, ObjectKey, Series, StoreMarker};
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
 
 use super::keys::HOUR_MS;
-use super::{Archive, ArchiveError, ArchivedGraph, Cursor, Entry, Page, table};
+use super::{Archive, ArchiveError, ArchivedGraph, Cursor, Entry, Inheritance, Page, table};
 use crate::seal::seal;
 use crate::tests::env;
 use crate::{Backend, BackendError, Children, Log, MemoryBackend, Store, StoreConfig, StoredLog, lock};
@@ -236,4 +236,32 @@ async fn a_long_frame_is_buffered_only_if_its_graph_is_intact() {
         let read = archive.stream_graph(store(&bytes).await, (), |(), _| panic!("it was buffered")).await;
         assert!(matches!(read, Err(ArchiveError::Damaged(_))));
     }
+}
+
+#[tokio::test]
+async fn a_restored_cluster_continues_the_latest_related_archive_that_loses_nothing_of_its_predecessor() {
+    async fn extend(archive: &Archive, namespace: Namespace, at: u64, numbers: Range<u64>) -> Archive {
+        let mut batch = archive.begin(namespace, Elapsed(at));
+        numbers.for_each(|number| batch.add(&number));
+        let head = batch.finish(archive.newest().await.expect("it is intact")).await.expect("it is available");
+        batch.publish(Series::Changes).await.expect("it is available");
+        Archive { head, ..archive.clone() }
+    }
+    let [first, second, unrelated] = [Namespace([1, 3]), Namespace([1, 4]), Namespace([9, 9])];
+    let backup = extend(&empty(Arc::new(MemoryBackend::default())), NAMESPACE, 10, 0..3).await;
+    let inheritance = async || backup.inheritance(NAMESPACE, Series::Changes).await.expect("it is available");
+    assert_eq!(inheritance().await, Inheritance { head: backup.head, diverged: Vec::new() });
+
+    let original = extend(&backup, NAMESPACE, 20, 3..5).await;
+    let mut restored = original.clone();
+    for start in [100, 200, 300] {
+        restored = extend(&restored, first, 11, start..start + 100).await;
+    }
+    let restored = extend(&restored, second, 11, 400..401).await;
+    extend(&restored, unrelated, 999, 500..501).await;
+    assert_eq!(inheritance().await, Inheritance { head: restored.head, diverged: Vec::new() });
+
+    // The original was still running, with an earlier clock than the others.
+    let original = extend(&original, NAMESPACE, 21, 5..6).await;
+    assert_eq!(inheritance().await, Inheritance { head: original.head, diverged: vec![first, second] });
 }

@@ -83,7 +83,7 @@ impl Backend for MemoryBackend {
 }
 
 /// The operations of a [`Backend`] on a map. The simulator adds its own delays and faults.
-#[derive(Debug, Default)]
+#[derive(Debug, Clone, Default)]
 pub struct MemoryObjects(BTreeMap<String, Bytes>);
 
 impl MemoryObjects {

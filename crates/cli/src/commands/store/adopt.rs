@@ -12,7 +12,7 @@ use crate::table;
 
 /// Make the leader's store the cluster's store
 ///
-/// Use this after pointing `store.url` at an empty store on purpose. It writes a new marker there, and copies nothing:
+/// Use this after pointing `store.url` at an empty store or a copy on purpose. It writes a new marker there, and copies nothing:
 /// outputs, logs and history that are only in the previous store are gone for this cluster. The command says what that
 /// is, and refuses while other queens or foragers still see the previous store.
 ///

@@ -62,3 +62,23 @@ async fn an_upload_waits_while_the_store_is_not_the_clusters() {
     forager.drain();
     forager.wait().await.expect("it was drained");
 }
+
+#[tokio::test]
+async fn a_renewal_withdraws_the_store_only_if_it_is_a_copy() {
+    let mut farm = Farm::new().await;
+    let (_forager, mut session) = farm.start().await;
+    let program = farm.producer(&mut session, task(10)).await;
+    let (next, later) = (MARKER.renewed(), MARKER.renewed().renewed());
+    farm.backend.set_available(false);
+    name_store(&mut session, next).await;
+    wait_for_store(&mut session, next, StoreStatus::Unreachable).await;
+    farm.backend.set_available(true);
+    let detail = wait_for_store(&mut session, next, StoreStatus::Different).await;
+    assert!(detail.contains("is an outdated copy"), "{detail}");
+
+    // A forager that was cut off finds only later renewals.
+    farm.store.write_marker(later).await.expect("the store is available");
+    wait_for_store(&mut session, next, StoreStatus::Same).await;
+    program.succeed();
+    assert_eq!(files_result(&mut session).await.outputs.files, 1);
+}

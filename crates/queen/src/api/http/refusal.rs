@@ -56,6 +56,7 @@ impl From<Refusal> for Problem {
             | Refusal::GraphUnfinished
             | Refusal::UnknownRun { .. }
             | Refusal::RunSuperseded { .. }
+            | Refusal::RetentionEnded
             | Refusal::TooManyRevisions(_)
             | Refusal::ToolInUse(_)
             | Refusal::StaleIncarnation

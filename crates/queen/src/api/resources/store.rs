@@ -19,7 +19,7 @@ use crate::api::Api;
 use crate::api::http::extract::Params;
 use crate::api::http::problem::{Kind, Problem};
 use crate::convert::ToApi;
-use crate::store::Check;
+use crate::store::{Check, Reports};
 
 /// How long a check waits for the store, so that the status also responds during an outage.
 const CHECK_TIMEOUT: Duration = Duration::from_secs(3);
@@ -28,8 +28,9 @@ const CHECK_TIMEOUT: Duration = Duration::from_secs(3);
 pub(crate) async fn show(api: Api, Params(query): Params<StoreQuery>) -> Json<StoreView> {
     let check = async {
         let Some((marker, store)) = api.shared.verify_store().await.zip(api.shared.store.get()) else { return };
-        let result = api.shared.write_heartbeat(store, marker).await;
-        api.shared.store.record_write(result);
+        if api.shared.store.begin_write_check() {
+            api.shared.store.record_write(api.shared.write_heartbeat(store, marker).await);
+        }
     };
     let is_silent = query.check && timeout(CHECK_TIMEOUT, check).await.is_err();
     let mut view = api.store_view();
@@ -48,6 +49,8 @@ impl Api {
         let write_error = store.with_reports(|reports| reports.write_error.clone());
         let write_error = write_error.filter(|_| status == StoreStatus::Same || marker.is_none());
         let (status, detail) = write_error.map_or((status, detail), |error| (StoreStatus::Unreachable, error));
+        let missing = store.with_reports(Reports::missing_outputs).filter(|_| status == StoreStatus::Same);
+        let (status, detail) = missing.map_or((status, detail), |missing| (StoreStatus::Different, missing));
         let (namespace, (bundles, bundle_bytes)) =
             self.shared.replica.read(|state| (state.namespace(), state.bundle_totals()));
         let foragers = store.foragers().into_iter().map(|(name, report)| ForagerStoreView {

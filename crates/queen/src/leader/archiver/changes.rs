@@ -1,9 +1,11 @@
 //! Archives the changes that were made with tokens.
 
+use std::collections::BTreeSet;
+
 use antfarm_api::views::TokenChangeView;
-use antfarm_model::Series;
+use antfarm_model::{LogIndex, Series};
 use antfarm_scheduler::{ArchiveCommand, State, TokenChange};
-use antfarm_store::Entry;
+use antfarm_store::{Archive, Entry};
 
 use super::{Stall, Task};
 
@@ -26,16 +28,36 @@ impl Task {
         let Some(through) = changes.last().map(|last| last.index) else { return Ok(false) };
         let (archive, namespace) = self.open(Series::Changes).await?;
         let newest = archive.newest().await?;
-        // A backup can hold changes that the previous cluster went on to archive.
-        let archived = newest.entries.first().and_then(Entry::summary).map_or(0, |last: TokenChangeView| last.index);
+        let is_from_backup = |state: &State| state.restore_base() >= Some(state.fence(changes[0].index).0);
+        let archived = if self.context.read(is_from_backup) {
+            archived_since(&archive, changes[0].index).await?
+        } else {
+            BTreeSet::new()
+        };
         let mut batch = archive.begin(namespace, self.context.clock.now().elapsed);
-        for TokenChange { index, at, by, action, subject } in changes.iter().filter(|it| it.index.0 > archived) {
+        let is_new = |change: &&TokenChange| !archived.contains(&(change.index.0, change.at.to_string()));
+        for TokenChange { index, at, by, action, subject } in changes.iter().filter(is_new) {
             let (action, subject) = (action.to_string(), subject.to_string());
             batch.add(&TokenChangeView { index: index.0, at: at.to_string(), by: by.to_string(), action, subject });
         }
         let head = batch.finish(newest).await.map_err(Stall::from);
         let written = head.map(|head| ArchiveCommand::Changes { replaces: archive.head, head, through });
         Ok(self.commit(Series::Changes, batch, written).await? && changes.len() > MAX_CHANGES)
+    }
+}
+
+/// The log index and the time of each archived change from `first` on. A backup can hold changes that an earlier
+/// cluster went on to archive. The index alone does not tell, because two restores of one backup use the same ones.
+async fn archived_since(archive: &Archive, first: LogIndex) -> Result<BTreeSet<(u64, String)>, Stall> {
+    let (mut found, mut after) = (BTreeSet::new(), None);
+    loop {
+        let listed = archive.list(after, MAX_CHANGES, Entry::summary::<TokenChangeView>).await.map_err(Stall::from);
+        let (changes, next) = if let Err(Stall::Lost(_)) = listed { return Ok(found) } else { listed? };
+        after = next.filter(|_| changes.iter().all(|change| change.index >= first.0));
+        found.extend(changes.into_iter().map(|change| (change.index, change.at)));
+        if after.is_none() {
+            return Ok(found);
+        }
     }
 }
 

@@ -5,7 +5,8 @@ use std::time::Duration;
 
 use antfarm_api::views::Graph;
 use antfarm_model::{BatchId, GraphNo, Series, Span, WallTime};
-use antfarm_scheduler::{ArchiveCommand, Snapshot, State};
+use antfarm_planted::{Bug, planted};
+use antfarm_scheduler::{ArchiveCommand, Rule, Snapshot, State};
 use antfarm_store::{Archive, ArchivedGraph, ArchivedLog, Batch, Entry, Page};
 use tokio::time::sleep;
 
@@ -52,10 +53,10 @@ impl Task {
         loop {
             let result = self.archive_graphs(&mut limit).await;
             let is_outage = matches!(result, Err(Stall::Unverified(_) | Stall::Logs { .. }));
-            self.pause(ACTIVITY, result).await;
+            self.end_round(result).await;
             if is_outage {
                 while let Err(stall) = self.check_outage(limit).await {
-                    self.pause(ACTIVITY, Err(stall)).await;
+                    self.end_round(Err(stall)).await;
                 }
                 self.pause(ACTIVITY, Ok(true)).await;
                 sleep(CATCH_UP).await;
@@ -63,15 +64,26 @@ impl Task {
         }
     }
 
+    /// If the store refuses writes, it may be full of outputs that only the archive's delay keeps.
+    async fn end_round(&self, result: Result<bool, Stall>) {
+        let can_expire = |state: &State| {
+            let (from, to) =
+                (state.archive().outputs_horizon, state.outputs_horizon_at(self.context.clock.now().elapsed));
+            state.follows(Rule::StoreUpkeep) && state.graphs_between(from, to).next().is_some()
+        };
+        let is_refused = matches!(result, Err(Stall::Store(_) | Stall::Logs { .. }));
+        if is_refused && !planted(Bug::OutputsWaitForArchive) && self.context.read(can_expire) {
+            let _ = self.propose(ArchiveCommand::ExpireOutputs).await; // the next round repeats it
+        }
+        self.pause(ACTIVITY, result).await;
+    }
+
     /// Fails while graphs are due, and the leader or one of their foragers cannot use the store.
     async fn check_outage(&self, limit: usize) -> Result<(), Stall> {
         if self.context.read(|state| self.lag(state)).is_none() {
             return Ok(());
         }
-        if self.context.read(State::store_marker).is_some() || !self.context.shared.options.has_separate_backup_store()
-        {
-            self.verify_store().await?;
-        }
+        self.verify_store_of_logs().await?;
         self.check_logs(|| self.context.read(|state| self.next_batch(state, limit)).0)
     }
 
@@ -181,13 +193,18 @@ impl Task {
         newest.entries.iter().filter_map(|entry| bound(entry.summary()?)).max()
     }
 
+    /// Another store would seem to have no logs. A cluster with only a `backup.url` has none.
+    async fn verify_store_of_logs(&self) -> Result<(), Stall> {
+        let has_store = self.context.read(State::store_marker).is_some() || self.context.shared.store.get().is_some();
+        if has_store { self.verify_store().await } else { Ok(()) }
+    }
+
     async fn copy_logs(&self, batch: &mut Batch, due: &[Due]) -> Result<BTreeMap<GraphNo, Vec<ArchivedLog>>, Stall> {
         let shared = &self.context.shared;
-        let (marker, inherited, stored) =
-            self.context.read(|state| (state.store_marker(), state.inherited_namespaces(), state.graph_count()));
-        // Another store would seem to have no logs.
-        if shared.options.has_separate_backup_store() && (marker.is_some() || shared.store.get().is_some()) {
-            self.verify_store().await?;
+        let (inherited, stored) = self.context.read(|state| (state.inherited_namespaces(), state.graph_count()));
+        // Otherwise `open` has just verified it.
+        if shared.options.has_separate_backup_store() {
+            self.verify_store_of_logs().await?;
         }
         let Some(store) = shared.store.get() else { return Ok(BTreeMap::new()) };
         let mut graphs = Vec::new();

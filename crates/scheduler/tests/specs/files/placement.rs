@@ -1,6 +1,6 @@
 //! A node with files runs only on a forager that can provide them, and holds up no other work.
 
-use antfarm_model::{Namespace, ProtocolLevel, StoreMarker};
+use antfarm_model::{FeatureLevel, Namespace, ProtocolLevel, StoreMarker};
 use antfarm_scheduler::{Command, FilesCommand, InFlight, Instances, Refusal, Registration, Reply, foresee};
 use expect_test::expect;
 
@@ -127,4 +127,20 @@ fn explain_names_a_lost_forager_if_only_that_one_has_the_store() {
           → start f, or repair its connection to the queens
     "]]
     .assert_eq(&beside_an_outdated_forager);
+}
+
+#[test]
+fn a_renewal_withdraws_no_forager_and_voids_no_adoption_but_an_adoption_voids_a_renewal() {
+    let mut cluster = with_store();
+    cluster.apply_one(Command::RaiseFeatureLevel { level: FeatureLevel::V4 }).expect("it is known");
+    cluster.apply_one(submit(GRAPH, None)).expect("it is valid");
+    set_store(&mut cluster, MARKER.renewed(), Some(MARKER)).expect("it is current");
+    reload(&mut cluster);
+    assert_eq!(cluster.state.forager_store(FORAGER), Some(MARKER.renewed()));
+    assign(&mut cluster, "a").expect("the forager still has the store");
+    assert_eq!(set_store(&mut cluster, MARKER, Some(MARKER)), Err(Refusal::StoreChanged));
+
+    set_store(&mut cluster, OTHER, Some(MARKER)).expect("it replaces the same store");
+    let late = set_store(&mut cluster, MARKER.renewed().renewed(), Some(MARKER.renewed()));
+    assert_eq!(late, Err(Refusal::StoreChanged));
 }

@@ -2,24 +2,33 @@
 //!
 //! An adoption deletes nothing, so adopting the previous store again undoes it.
 
+use std::cmp::Reverse;
 use std::collections::BTreeSet;
+use std::future::ready;
 
 use antfarm_api::requests::{AdoptQuery, NoQuery};
 use antfarm_api::view;
 use antfarm_api::views::{Adoption, StoreView};
-use antfarm_model::{BatchId, GraphNo, Series, StoreMarker};
+use antfarm_model::{BatchId, Series, StoreMarker};
 use antfarm_protocol::StoreStatus;
 use antfarm_replication::health;
-use antfarm_scheduler::{ArchiveCommand, FilesCommand, InstanceState, State};
+use antfarm_scheduler::{ArchiveCommand, FilesCommand, State};
 use antfarm_store::{Archive, ArchiveError};
 use axum::Json;
+use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 
 use crate::api::Api;
 use crate::api::http::extract::Params;
 use crate::api::http::problem::{Kind, Problem};
+use crate::store::Comparison;
 
 /// The most processes that a refusal names.
 const MAX_NAMED: usize = 5;
+
+/// The most graphs whose attempts a preview lists. Those that are open or ended last come first.
+const MAX_COMPARED: usize = 1_024;
+
+const CONCURRENT_GRAPHS: usize = 32;
 
 /// A change of the archive's head.
 struct Move {
@@ -51,9 +60,10 @@ pub(crate) async fn post(api: Api, Params(query): Params<AdoptQuery>) -> Result<
         if !query.force {
             refuse_if_seen(&api.others_with_the_store().await, store.url())?;
         }
-        let (replaces, marker) =
-            (api.shared.replica.read(State::store_marker), StoreMarker { namespace, id: api.shared.env.random() });
-        store.write_marker(marker).await?;
+        let (replaces, fence) =
+            api.shared.replica.read(|state| (state.store_marker(), state.fence(state.applied().index)));
+        let marker = StoreMarker { namespace, id: api.shared.env.random() }.first();
+        store.write_first_marker(marker, fence).await?;
         command = Some(FilesCommand::SetStore { marker, replaces });
     }
     for Move { series, from, to } in api.archive_moves().await? {
@@ -93,20 +103,24 @@ impl Api {
         queens.chain(foragers.map(|(name, _)| format!("forager {name}"))).collect()
     }
 
+    /// The number of graphs whose outputs the store lacks. A copy can have only some of those of a recent graph.
     async fn lost_graphs(&self) -> Result<u64, Problem> {
-        let Some(store) = self.shared.store.get() else { return Ok(0) };
-        let (own, inherited, mut lost) = self.shared.replica.read(|state| {
-            let stored = state
-                .graphs_from(GraphNo(0))
-                .filter(|graph| graph.shape().has_outputs() && graph.counts().of(InstanceState::Succeeded) > 0);
-            (state.namespace(), state.inherited_namespaces(), stored.map(|graph| graph.no).collect::<BTreeSet<_>>())
-        });
+        let shared = &self.shared;
+        let Some(store) = shared.store.get() else { return Ok(0) };
+        let mut graphs = shared.graphs_with_outputs();
+        graphs.sort_unstable_by_key(|(_, end)| end.map(Reverse));
+        let (own, inherited) = shared.replica.read(|state| (state.namespace(), state.inherited_namespaces()));
+        let mut lost: BTreeSet<_> = graphs.iter().map(|(graph, _)| *graph).collect();
         for namespace in own.into_iter().chain(inherited) {
             for graph in store.graphs(namespace).await? {
                 lost.remove(&graph);
             }
         }
-        Ok(lost.len() as u64)
+        let recent: Vec<_> = graphs.iter().map(|it| it.0).filter(|it| !lost.contains(it)).take(MAX_COMPARED).collect();
+        let Some(own) = own else { return Ok(lost.len() as u64) };
+        let compared = stream::iter(recent).map(|graph| shared.compare_outputs(store, own, graph));
+        let count = |count, one: Comparison| ready(Ok(count + u64::from(one.missing.is_some())));
+        Ok(compared.buffer_unordered(CONCURRENT_GRAPHS).try_fold(lost.len() as u64, count).await?)
     }
 
     async fn lost_backups(&self) -> Result<u64, Problem> {

@@ -11,7 +11,7 @@ use antfarm_api::requests::{NoQuery, PruneRequest};
 use antfarm_api::views::{InheritedView, NamespaceView};
 use antfarm_model::{GraphNo, Namespace, Span, WallTime};
 use antfarm_scheduler::State;
-use antfarm_store::{Heartbeat, Store, Usage};
+use antfarm_store::{Heartbeat, Identity, Store, Usage};
 use axum::Json;
 use axum::extract::Path;
 use bytes::Bytes;
@@ -132,7 +132,7 @@ impl Api {
                 "the cluster has not reached its store yet: see `antfarm store status`",
             )
         })?;
-        if store.has_marker(marker).await? { Ok((store, own)) } else { Err(self.other_store(store)) }
+        if store.identify(marker).await? == Identity::Live { Ok((store, own)) } else { Err(self.other_store(store)) }
     }
 
     /// The graphs that are open in a backup of the cluster `namespace`, or of a cluster that a restore relates to it.

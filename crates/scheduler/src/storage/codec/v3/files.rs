@@ -67,7 +67,7 @@ frozen! {
         Graphs { replaces: Option<BatchIdV3>, head: Option<BatchIdV3>, archived: Vec<(u64, u32)> },
         Changes { replaces: Option<BatchIdV3>, head: Option<BatchIdV3>, through: u64 },
     }
-    except ArchiveCommand::SetFailedRetention { .. }
+    except ArchiveCommand::SetFailedRetention { .. } | ArchiveCommand::ExpireOutputs
 }
 
 frozen! {
@@ -79,7 +79,7 @@ frozen! {
         next_change: u64,
         heads: [Option<BatchIdV3>; 2],
     }
-    except failed_retention, default_failed_retention
+    except failed_retention, default_failed_retention, outputs_horizon
 }
 
 frozen! { struct TokenChangeV3 for TokenChange { index: u64, at: u64, by: Name, action: Arc<str>, subject: Arc<str> } }

@@ -1,12 +1,15 @@
-//! The stored forms of `retention.failed`.
+//! The stored forms of `retention.failed` and of expired outputs.
 
 use crate::command::ArchiveCommand;
-use crate::state::ArchiveRoot;
+use crate::state::{ArchiveRoot, OutputsHorizon};
 use crate::storage::codec::frozen::{Frozen, frozen};
 use crate::storage::codec::v3::files::BatchIdV3;
 
 frozen! {
-    enum ArchiveCommandV4 for ArchiveCommand { SetFailedRetention { configured: Option<u64>, default: Option<u64> } }
+    enum ArchiveCommandV4 for ArchiveCommand {
+        SetFailedRetention { configured: Option<u64>, default: Option<u64> },
+        ExpireOutputs,
+    }
     except ArchiveCommand::SetRetention(_)
         | ArchiveCommand::Expire(_)
         | ArchiveCommand::Graphs { .. }
@@ -23,5 +26,8 @@ frozen! {
         heads: [Option<BatchIdV3>; 2],
         failed_retention: Option<u64>,
         default_failed_retention: Option<u64>,
+        outputs_horizon: OutputsHorizonV4,
     }
 }
+
+frozen! { struct OutputsHorizonV4 for OutputsHorizon { ordinary: u64, failed: u64 } }

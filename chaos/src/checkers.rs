@@ -15,6 +15,7 @@ mod l13_no_garbage;
 mod l14_archive;
 mod l15_no_starvation;
 mod l16_half_broken;
+mod l17_store_copies;
 mod l1_leader;
 mod l2_progress;
 mod l3_no_forager;
@@ -185,6 +186,7 @@ const CHECKERS: &[Checker] = &[
     l14_archive::check,
     l15_no_starvation::check,
     l16_half_broken::check,
+    l17_store_copies::check,
 ];
 
 /// The checkers that run over all clusters together, including the attempts that a restore has lost.

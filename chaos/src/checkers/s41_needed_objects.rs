@@ -41,7 +41,9 @@ fn check_objects(evidence: &Evidence) -> anyhow::Result<()> {
         }
         let is_own = key.starts_with(cluster);
         ensure!(is_own || pruning.contains(cluster), "the cluster {cluster} deleted {key} without a prune");
-        ensure!(!is_own || key.contains("/graphs/") || key.contains("/backups/"), "a cluster deleted its own {key}");
+        let is_renewal = key.split_once("/markers/").and_then(|(_, id)| id.parse().ok()) > Some(u64::from(u32::MAX));
+        let is_expendable = is_renewal || key.contains("/graphs/") || key.contains("/backups/");
+        ensure!(!is_own || is_expendable, "a cluster deleted its own {key}");
         let prefix = key.rfind('/').map_or("", |slash| &key[..=slash]);
         if let Some(until) = needed.get(&(cluster, prefix)).filter(|until| *until >= applied) {
             bail!("{key} was deleted at index {applied}, and belongs to committed outputs at index {until}");

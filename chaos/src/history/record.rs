@@ -472,6 +472,8 @@ pub(crate) enum Goal {
     LargeNodeRuns,
     /// Each finished graph is in the archive once, and unchanged.
     Archived,
+    /// A process on a copy of the store, or a store that lacks outputs, is reported; or no longer, once that is corrected.
+    CopyNoticed,
     /// Every lost disk or dead voter is replaced, timed from the end of the faults.
     Redundant,
 }

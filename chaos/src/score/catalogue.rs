@@ -102,6 +102,9 @@ pub(super) const CASES: [Case; Bug::ALL.len()] = [
     sim(Bug::RevisionReusesApproval, 100),
     sim(Bug::RevisionKeepsStaleResult, 100),
     sim(Bug::SweepIgnoresRevision, 100),
+    sim(Bug::MarkerNotRenewed, 100),
+    sim(Bug::MissingOutputsUnnoticed, 100),
+    sim(Bug::OutputsWaitForArchive, 100),
 ];
 
 /// The planted bugs that a second test layer must catch too.

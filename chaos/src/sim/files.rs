@@ -2,6 +2,7 @@
 
 mod archive;
 mod backups;
+mod copies;
 mod directory;
 mod faults;
 mod garbage;
@@ -14,8 +15,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use antfarm_forager::{ForagerOptions, ProgramOptions};
-use antfarm_model::Name;
+use antfarm_model::{Name, ObjectKey};
 use antfarm_queen::QueenOptions;
+use antfarm_scheduler::State;
 use antfarm_store::{Backend, InjectedBackend};
 use tempfile::TempDir;
 
@@ -29,6 +31,7 @@ use super::world::FORAGER_HOSTS;
 use crate::random::Random;
 use crate::work::{FILE_PROGRAMS, PROGRAMS};
 pub(super) use archive::archive_under_faults;
+pub(super) use copies::use_copies;
 pub(super) use directory::WorkingDirectory;
 pub(super) use faults::add_to;
 pub(super) use garbage::await_no_garbage;
@@ -130,4 +133,16 @@ async fn sample_outputs(harness: Harness, store: SimulatedStore) {
         }
         tokio::time::sleep(POLL_INTERVAL).await;
     }
+}
+
+/// Outputs that the current cluster has stored for a finished graph, and that no backup keeps.
+fn removable_outputs(harness: &Harness) -> Option<ObjectKey> {
+    let find = |state: &State| {
+        store::committed(state).into_iter().find(|key| {
+            Some(key.namespace) == state.namespace()
+                && state.graph(key.graph).is_some_and(|graph| graph.finished_at.is_some())
+                && !state.backups().pins(key.graph)
+        })
+    };
+    harness.queens().iter().find(|queen| queen.leads())?.with_queen(|queen, _| queen.read(find))?
 }

@@ -76,6 +76,8 @@ pub(super) struct Machine {
     exit_expected: AtomicBool,
     /// The highest feature level that the queen's build supports at its next start.
     next_level: AtomicU16,
+    /// The same for the latest start.
+    level: AtomicU16,
     /// Whether the forager allows shell commands, from its next start.
     pub(super) allow_shell: AtomicBool,
     /// Replaces the queen's `retention.finished`, and stops its settings from varying, from its next start.
@@ -189,6 +191,7 @@ impl Machine {
             status: Arc::default(),
             exit_expected,
             next_level: AtomicU16::new(FeatureLevel::LATEST.0),
+            level: AtomicU16::new(FeatureLevel::LATEST.0),
             retention: OnceLock::new(),
             is_apply_stuck: watch::Sender::default(),
             allow_shell: AtomicBool::new(false),
@@ -198,6 +201,10 @@ impl Machine {
     /// Makes the queen use a build that supports feature levels up to `level`, for its next start only.
     pub(super) fn install_old_build(&self, level: FeatureLevel) {
         self.next_level.store(level.0, Ordering::Relaxed);
+    }
+
+    pub(super) fn runs_old_build(&self) -> bool {
+        self.level.load(Ordering::Relaxed) < FeatureLevel::LATEST.0
     }
 
     /// The number of times that the daemon was started.
@@ -384,6 +391,7 @@ impl Machine {
         config.1.set_store_backend(self.files.as_ref().and_then(|files| files.backend(position)));
         let consensus = consensus_env(process, &self.clocks, self.is_apply_stuck.subscribe());
         let level = FeatureLevel(self.next_level.swap(FeatureLevel::LATEST.0, Ordering::Relaxed));
+        self.level.store(level.0, Ordering::Relaxed);
         process.spawn(Box::pin(async move {
             let queen =
                 Queen::start_with_options::<Runtime>(env, consensus, Arc::new(engine), disk, net, config, level).await;

@@ -371,7 +371,9 @@ impl FaultAction {
             Self::Replay => &[FaultKind::Duplication],
             Self::Transfer => &[FaultKind::Transfer],
             Self::SpareQueen => &[FaultKind::Membership],
-            Self::Store(Trouble::Refuses | Trouble::Hangs | Trouble::Flaky, _) => &[FaultKind::StoreOutage],
+            Self::Store(Trouble::Refuses | Trouble::Hangs | Trouble::Flaky | Trouble::Full, _) => {
+                &[FaultKind::StoreOutage]
+            }
             Self::Store(Trouble::Slow, _) => &[FaultKind::SlowStore],
             Self::Store(Trouble::Late, _) => &[FaultKind::LateWrite],
         }

@@ -189,6 +189,7 @@ async fn run_phases(harness: &Harness, plan: &Plan, exited: mpsc::UnboundedRecei
     operators.finish(harness).await?;
     harness.enter(Phase::Closing, &mut records);
     mistakes::make_at_rest(harness, plan, &mut records).await;
+    files::use_copies(harness, plan, &mut records).await;
     files::archive_under_faults(harness, plan, &mut records).await;
     harness.clients.end();
     restarter.abort();

@@ -9,8 +9,8 @@ use antfarm_scheduler::State;
 use anyhow::{Context as _, ensure};
 use tokio::time::sleep;
 
-use super::Files;
 use super::faults::TROUBLES;
+use super::{Files, removable_outputs};
 use crate::history::Goal;
 use crate::random::Random;
 use crate::sim::closing::await_goal;
@@ -25,6 +25,9 @@ const SPREAD: Span = Span::from_secs(8);
 const MAX_COMPARED: usize = 16;
 
 const ROUNDS: usize = 4;
+
+/// The percentage of runs in which the store is full, until expired outputs make room for the archive.
+const FULL_PERCENT: u64 = 35;
 
 /// The longest wait for the leader to begin a batch, in steps of [`STEP`].
 const MAX_STEPS: usize = 300;
@@ -52,6 +55,9 @@ pub(in crate::sim) async fn archive_under_faults(harness: &Harness, plan: &Plan,
     })
     .await;
     let Some(retention) = retention else { return };
+    if Random::new(plan.seed ^ 0xf0_11ed).percent(FULL_PERCENT) && removable_outputs(harness).is_some() {
+        files.store.fill();
+    }
     for queen in harness.queens() {
         queen.retention.get_or_init(|| retention);
         queen.kill();

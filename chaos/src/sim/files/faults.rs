@@ -20,8 +20,8 @@ const LONG_PERCENT: u64 = 3;
 /// The percentage of the store's faults during which a forager has a fault too.
 const WITH_FORAGER_PERCENT: u64 = 70;
 
-pub(super) const TROUBLES: [Trouble; 5] =
-    [Trouble::Refuses, Trouble::Hangs, Trouble::Slow, Trouble::Late, Trouble::Flaky];
+pub(super) const TROUBLES: [Trouble; 6] =
+    [Trouble::Refuses, Trouble::Hangs, Trouble::Slow, Trouble::Late, Trouble::Flaky, Trouble::Full];
 
 /// Whose requests a fault affects; `None` for everyone's.
 const CLIENTS: [Option<Victim>; 5] =

@@ -8,8 +8,8 @@ use antfarm_scheduler::{InstanceId, InstanceState, State};
 use anyhow::{Context as _, ensure};
 use tokio::time::sleep;
 
-use super::Files;
 use super::store::{committed, prefix_of};
+use super::{Files, backups};
 use crate::history::{Goal, ObjectEvent, What};
 use crate::sim::closing::await_goal;
 use crate::sim::collector::RecordWriter;
@@ -29,6 +29,14 @@ pub(in crate::sim) async fn await_no_garbage(harness: &Harness, records: &mut Re
 
 async fn check(harness: &Harness, files: &Files, operator: &mut RecordWriter) -> anyhow::Result<()> {
     let leader = harness.queens().iter().find(|queen| queen.leads()).context("no queen leads")?;
+    // An old build gets no confirmation of its backups. Version 0.2.0 prunes them anyway, but here it runs today's code,
+    // which keeps the files of the last confirmed one. That combination cannot occur, so the upgrade proceeds.
+    let piles_up = |state: &State| state.backups().kept.len() > 2 * backups::KEEP as usize;
+    if leader.runs_old_build() && leader.with_queen(|queen, _| queen.read(piles_up)) == Some(true) {
+        leader.kill();
+        leader.start();
+        anyhow::bail!("{} was restarted on the new build", leader.name);
+    }
     let read = |state: &State| Some((state.namespace()?.to_string(), garbage(state, files.store.keys())));
     // A cluster at feature level 1 has no unique id, and so no objects.
     let Some((own, garbage)) = leader.with_queen(|queen, _| queen.read(read)).flatten() else { return Ok(()) };

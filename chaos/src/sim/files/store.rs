@@ -1,4 +1,5 @@
-//! An object store that can refuse, hang, respond slowly, fail single requests, or apply a write long after reporting its failure.
+//! An object store that can refuse, hang, respond slowly, fail single requests, fill up, be copied, or apply a write long
+//! after reporting its failure.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -6,7 +7,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use antfarm_model::{GraphNo, Namespace, ObjectKey, Outputs};
-use antfarm_scheduler::State;
+use antfarm_scheduler::{GraphRecord, State};
 use antfarm_store::{Backend, BackendError, Children, MemoryObjects};
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
@@ -51,6 +52,15 @@ pub(in crate::sim) enum Trouble {
     Late,
     /// Single requests fail as after a 503 or a cut connection, half of them after they have taken effect.
     Flaky,
+    /// Writes are refused. Reads and deletions work.
+    Full,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Request {
+    Read,
+    Write,
+    Deletion,
 }
 
 /// A store. Clones share it.
@@ -59,6 +69,10 @@ pub(in crate::sim) struct SimulatedStore(Arc<Mutex<Inner>>);
 
 struct Inner {
     objects: MemoryObjects,
+    /// A copy of `objects` as they once were, and the hosts that use it instead.
+    copy: (MemoryObjects, Vec<Host>),
+    /// Whether writes are refused until an output is deleted.
+    is_full: bool,
     /// Every key that was ever written.
     written: BTreeSet<String>,
     /// The active faults, by number.
@@ -92,14 +106,18 @@ pub(super) fn prefix_of(ObjectKey { namespace, graph, node, index, fence }: Obje
     format!("{namespace}/graphs/{}/files/{}-{index}-{}/", graph.0, node.0, fence.0)
 }
 
-/// The keys of all committed outputs in a state.
+/// The keys of all committed outputs in a state, except those that it has given up after their retention.
 pub(super) fn committed(state: &State) -> Vec<ObjectKey> {
     committed_outputs(state).into_iter().map(|outputs| outputs.key).collect()
 }
 
 fn committed_outputs(state: &State) -> Vec<Outputs> {
-    let mut keys = Vec::new();
-    for graph in state.graphs_from(GraphNo(0)).filter(|graph| graph.shape().has_outputs()) {
+    let (mut keys, retention) = (Vec::new(), state.settings().map(|it| it.policy).unwrap_or_default().retention);
+    let is_given_up = |graph: &GraphRecord| {
+        state.has_expired_outputs(graph)
+            && graph.finished_at.is_some_and(|(_, end)| end.plus(retention) < state.elapsed())
+    };
+    for graph in state.graphs_from(GraphNo(0)).filter(|graph| graph.shape().has_outputs() && !is_given_up(graph)) {
         for (node, _) in graph.shape().nodes() {
             let instances = (0..graph.instance_count(node)).filter_map(|index| graph.instance(node, index));
             keys.extend(instances.filter_map(|instance| instance.outputs().copied()));
@@ -112,6 +130,8 @@ impl SimulatedStore {
     pub(super) fn new(collector: &Collector, seed: u64) -> Self {
         Self(Arc::new(Mutex::new(Inner {
             objects: MemoryObjects::default(),
+            copy: Default::default(),
+            is_full: false,
             written: BTreeSet::new(),
             faults: BTreeMap::new(),
             in_flight: 0,
@@ -131,6 +151,30 @@ impl SimulatedStore {
         self.inner().faults.insert(fault, ActiveFault { trouble, hosts, requests: 0 });
         sleep(lasts).await;
         self.inner().faults.remove(&fault).map_or(0, |fault| fault.requests)
+    }
+
+    /// Refuses all writes until an output is deleted.
+    pub(super) fn fill(&self) {
+        self.inner().is_full = true;
+    }
+
+    /// Copies all objects, and sends the requests of these hosts to the copy.
+    pub(super) fn copy_for(&self, hosts: Vec<Host>) {
+        let mut inner = self.inner();
+        inner.copy = (inner.objects.clone(), hosts);
+    }
+
+    /// Removes the objects below a prefix while `during` runs, as if everyone had moved to a copy that lacks them.
+    pub(super) async fn without(&self, prefix: &str, during: impl Future<Output = bool>) {
+        let complete = self.inner().objects.clone();
+        let keys: Vec<_> = complete.keys().into_iter().filter(|key| key.starts_with(prefix)).collect();
+        for key in &keys {
+            self.inner().objects.delete(key);
+        }
+        during.await;
+        for key in &keys {
+            self.inner().objects.put(key, &complete.get(key, None, u64::MAX).expect("it was listed"));
+        }
     }
 
     pub(in crate::sim) fn keys(&self) -> Vec<String> {
@@ -192,13 +236,21 @@ impl SimulatedStore {
 }
 
 impl Inner {
-    fn draw_fate(&mut self, host: Host, is_change: bool) -> Fate {
-        let applies =
-            |fault: &&mut ActiveFault| fault.hosts.contains(&host) && (is_change || fault.trouble != Trouble::Late);
+    fn objects_of(&mut self, host: Host) -> &mut MemoryObjects {
+        if self.copy.1.contains(&host) { &mut self.copy.0 } else { &mut self.objects }
+    }
+
+    fn draw_fate(&mut self, host: Host, request: Request) -> Fate {
+        let applies = |fault: &&mut ActiveFault| {
+            fault.hosts.contains(&host)
+                && (request != Request::Read || fault.trouble != Trouble::Late)
+                && (request == Request::Write || fault.trouble != Trouble::Full)
+        };
         let trouble = self.faults.values_mut().find(applies).map(|fault| {
             fault.requests += 1;
             fault.trouble
         });
+        let trouble = if self.is_full && request == Request::Write { Some(Trouble::Full) } else { trouble };
         let fails = trouble == Some(Trouble::Flaky) && self.random.percent(FLAKY_PERCENT);
         let has_effect = fails && self.random.percent(50);
         let mut up_to = |max_ms| Duration::from_millis(1 + self.random.below(max_ms));
@@ -206,6 +258,7 @@ impl Inner {
             Some(Trouble::Refuses) => {
                 Fate { arrives: None, returns: up_to(MAX_LATENCY_MS), error: Some("connection refused") }
             }
+            Some(Trouble::Full) => Fate { arrives: None, returns: up_to(MAX_LATENCY_MS), error: Some("no space left") },
             Some(Trouble::Hangs) => Fate { arrives: None, returns: TIMEOUT, error: Some("timed out") },
             Some(Trouble::Late) => {
                 Fate { arrives: Some(TIMEOUT + up_to(MAX_LATE_MS)), returns: TIMEOUT, error: Some("timed out") }
@@ -245,10 +298,11 @@ impl Connection {
     /// sender was told of a failure before.
     async fn request<T: Send + 'static>(
         &self,
-        is_change: bool,
+        request: Request,
         effect: impl FnOnce(&mut Inner, bool) -> T + Send + 'static,
     ) -> Result<T, BackendError> {
-        let Fate { arrives, returns, error } = self.store.inner().draw_fate(self.host, is_change);
+        let Fate { arrives, returns, error } = self.store.inner().draw_fate(self.host, request);
+        let is_change = request != Request::Read;
         let applied = arrives.map(|after| {
             let store = self.store.clone();
             store.inner().in_flight += usize::from(is_change);
@@ -271,12 +325,12 @@ impl Connection {
 impl Backend for Connection {
     fn put<'a>(&'a self, key: &'a str, bytes: Bytes) -> BoxFuture<'a, Result<(), BackendError>> {
         // Keeping `bytes` itself would keep the uploader's share of the store's memory.
-        let (key, bytes) = (key.to_owned(), bytes.to_vec());
-        Box::pin(self.request(true, move |inner, is_late| {
+        let (key, bytes, host) = (key.to_owned(), bytes.to_vec(), self.host);
+        Box::pin(self.request(Request::Write, move |inner, is_late| {
             if is_late {
                 inner.record(ObjectEvent::WrittenLate { key: key.clone() });
             }
-            inner.objects.put(&key, &bytes);
+            inner.objects_of(host).put(&key, &bytes);
             inner.written.insert(key);
         }))
     }
@@ -287,21 +341,22 @@ impl Backend for Connection {
         range: Option<Range<u64>>,
         max_bytes: u64,
     ) -> BoxFuture<'a, Result<Option<Bytes>, BackendError>> {
-        let key = key.to_owned();
-        Box::pin(self.request(false, move |inner, _| inner.objects.get(&key, range, max_bytes)))
+        let (key, host) = (key.to_owned(), self.host);
+        Box::pin(self.request(Request::Read, move |inner, _| inner.objects_of(host).get(&key, range, max_bytes)))
     }
 
     fn list<'a>(&'a self, prefix: &'a str) -> BoxFuture<'a, Result<Children, BackendError>> {
-        let prefix = prefix.to_owned();
-        Box::pin(self.request(false, move |inner, _| inner.objects.list(&prefix)))
+        let (prefix, host) = (prefix.to_owned(), self.host);
+        Box::pin(self.request(Request::Read, move |inner, _| inner.objects_of(host).list(&prefix)))
     }
 
     fn delete<'a>(&'a self, keys: &'a [String]) -> BoxFuture<'a, Result<(), BackendError>> {
-        let (keys, position) = (keys.to_vec(), (self.position)());
-        Box::pin(self.request(true, move |inner, _| {
+        let (keys, position, host) = (keys.to_vec(), (self.position)(), self.host);
+        Box::pin(self.request(Request::Deletion, move |inner, _| {
             for key in keys {
                 let harmed = harmed_by_deleting(&inner.objects, &key);
-                if inner.objects.delete(&key) {
+                if inner.objects_of(host).delete(&key) {
+                    inner.is_full &= !key.contains("/files/");
                     if let Some(backup) = harmed {
                         inner.record(ObjectEvent::BackupHarmed { key: key.clone(), backup });
                     }

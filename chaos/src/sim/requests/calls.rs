@@ -254,7 +254,7 @@ impl<'a> Calls<'a> {
         let marker = leader.with_queen(|queen, _| queen.read(current)).flatten().context("the queen has no marker")?;
         sleep(2 * MARKER_POLL).await;
         let markers = self.markers.lock().unwrap_or_else(PoisonError::into_inner);
-        markers.iter().position(|seen| *seen == marker).context("the marker was missed")
+        markers.iter().position(|seen| *seen == marker.first()).context("the marker was missed")
     }
 
     /// Reads a path. Returns null if the resource does not exist.
@@ -296,13 +296,13 @@ async fn run_one_day(client: &Client) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Lists each marker that a queen applies.
+/// Lists each marker that a queen applies, without its renewals.
 async fn watch_markers(harness: Harness, markers: Arc<Mutex<Vec<StoreMarker>>>) {
     loop {
         for queen in harness.queens() {
             let marker = queen.with_queen(|queen, _| queen.read(State::store_marker)).flatten();
             let mut markers = markers.lock().unwrap_or_else(PoisonError::into_inner);
-            let new = marker.filter(|marker| !markers.contains(marker));
+            let new = marker.map(StoreMarker::first).filter(|marker| !markers.contains(marker));
             markers.extend(new);
         }
         sleep(MARKER_POLL).await;

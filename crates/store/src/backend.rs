@@ -76,7 +76,9 @@ pub struct BackendError(String, pub(crate) ErrorKind);
 pub(crate) enum ErrorKind {
     /// The same request is likely to succeed in a moment, as after a 503 or a cut connection.
     Transient,
-    /// The store does not respond, or transient errors have not stopped.
+    /// An open connection has gone silent. Another one may work, but each try takes long.
+    Stalled,
+    /// The store cannot be reached, or the errors above have not stopped.
     Outage,
     /// The server does not accept this form of the request.
     Unsupported,

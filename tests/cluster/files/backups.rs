@@ -57,7 +57,8 @@ fn back_up_and_restore(bundles: u64) {
     });
     println!("the backup has {} bytes", large["bytes"]);
     destroy_queens(&site);
-    let _ = restore(&site, queen, "latest").exits(0);
+    let restore = site.command(&["cluster", "restore", "latest", "--config", utf8(queen.config())]);
+    let _ = restore.within(5 * GRAPH_TIMEOUT).run().exits(0);
     super::site::start_queen(queen);
     site.wait_for(&["store", "status"], |store| store["bundle_bytes"] == before);
 }

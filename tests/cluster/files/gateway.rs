@@ -20,9 +20,6 @@ pub(super) const FILES: &str = "/files/";
 /// Every request takes this much longer.
 const DELAY: Duration = Duration::from_millis(50);
 
-/// A request that the server leaves unanswered for this long loses its connection, so that its sender repeats it.
-const SERVER_TIMEOUT: Duration = Duration::from_secs(10);
-
 const SLOW_DOWN: &str =
     "HTTP/1.1 503 Slow Down\r\ncontent-length: 36\r\nconnection: close\r\n\r\n<Error><Code>SlowDown</Code></Error>";
 
@@ -148,7 +145,6 @@ impl Shared {
         drop(traffic);
 
         let (mut server, mut response) = (TcpStream::connect(server)?, Vec::new());
-        server.set_read_timeout(Some(SERVER_TIMEOUT))?;
         server.write_all(&[head.as_bytes(), b"connection: close\r\n\r\n", &body].concat())?;
         server.read_to_end(&mut response)?;
         if fault.is_some() {

@@ -22,6 +22,9 @@ use crate::support::fixtures::GRAPH_TIMEOUT;
 /// The number of slots of each forager.
 pub(super) const SLOTS: usize = 2;
 
+/// The `--timeout` of commands. It covers a request to the store that stalls for 20 s and is repeated.
+const COMMAND_TIMEOUT: &str = "1m";
+
 /// Queens on 127.0.0.1 and up, and foragers named `forager-1` and up. Dropping it kills them and removes their files.
 pub(super) struct Site {
     pub(super) queens: Vec<Process>,
@@ -99,10 +102,14 @@ impl Site {
 
     /// Runs an `antfarm` command as the operator.
     pub(super) fn antfarm(&self, arguments: &[&str]) -> Finished {
+        self.command(arguments).within(GRAPH_TIMEOUT).run()
+    }
+
+    pub(super) fn command(&self, arguments: &[&str]) -> Command {
         let exports = fs::read_to_string(self.scratch.path("client.env")).expect("`cluster init` wrote it");
         let variables = exports.lines().filter_map(|line| line.strip_prefix("export ")?.split_once('='));
-        let command = variables.fold(Command::antfarm(arguments), |command, (name, value)| command.env(name, value));
-        command.in_folder(self.scratch.folder()).within(5 * GRAPH_TIMEOUT).run()
+        let command = Command::antfarm([&["--timeout", COMMAND_TIMEOUT], arguments].concat());
+        variables.fold(command, |command, (name, value)| command.env(name, value)).in_folder(self.scratch.folder())
     }
 
     /// Submits a graph from the site's directory.

@@ -11,6 +11,8 @@ async fn a_request_outlasts_a_few_transient_errors_and_a_patient_one_also_a_shor
     for (kind, failures, outlasts) in [
         (ErrorKind::Transient, 5, [true, true]),
         (ErrorKind::Transient, 6, [false, true]),
+        (ErrorKind::Stalled, 1, [true, true]),
+        (ErrorKind::Stalled, 2, [false, true]),
         (ErrorKind::Outage, 20, [false, true]),
         (ErrorKind::Outage, u64::MAX, [false, false]),
         (ErrorKind::Other, 1, [false, false]),

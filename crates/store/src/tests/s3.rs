@@ -63,6 +63,15 @@ impl Server {
         head
     }
 
+    /// Leaves a request unanswered for 20 s of the runtime's clock, and waits until the client closes the connection.
+    async fn stall(&mut self) {
+        self.receive().await;
+        tokio::time::pause();
+        tokio::time::advance(Duration::from_secs(20)).await;
+        tokio::time::resume();
+        self.connection.take().expect("it is open").read_u8().await.expect_err("the client gives up");
+    }
+
     /// Answers every request as `answer` says, each on a connection of its own. `None` cuts the connection.
     async fn serve_all(&mut self, mut answer: impl FnMut(&str) -> Option<(&'static str, String)>) -> Infallible {
         loop {
@@ -162,13 +171,20 @@ async fn an_error_names_the_status_and_the_code_but_repeats_nothing_else() {
 }
 
 #[tokio::test]
-async fn a_server_that_never_responds_causes_a_timeout() {
+async fn a_request_without_a_response_is_repeated_once() {
     let (mut server, store) = Server::start().await;
-    let stall = async {
-        server.receive().await;
-        tokio::time::pause();
+    let answer_second = async {
+        server.stall().await;
+        server.serve(OK, "x").await
     };
-    let error = tokio::join!(store.has_marker(MARKER), stall).0.expect_err("there is no response");
+    assert_eq!(tokio::join!(store.has_marker(MARKER), answer_second).0, Ok(true));
+
+    let (mut server, store) = Server::start().await;
+    let answer_none = async {
+        server.stall().await;
+        server.stall().await;
+    };
+    let error = tokio::join!(store.has_marker(MARKER), answer_none).0.expect_err("there is no response");
     assert!(error.to_string().ends_with("no response within 20 s"), "{error}");
 }
 

@@ -143,12 +143,13 @@ fn failure(server: &Server, error: &(dyn Error + 'static)) -> HttpError {
     HttpError::new(HttpErrorKind::Unknown, cause.with_kind(kind_of(root_cause(error))))
 }
 
-/// A connection that was cut is transient. One that cannot be opened, or has stalled, shows an outage.
+/// A connection that was cut is transient. One that cannot be opened shows an outage.
 fn kind_of(cause: &(dyn Error + 'static)) -> backend::ErrorKind {
-    use ErrorKind::{BrokenPipe, ConnectionAborted, ConnectionReset, InvalidData, UnexpectedEof};
+    use ErrorKind::{BrokenPipe, ConnectionAborted, ConnectionReset, InvalidData, TimedOut, UnexpectedEof};
     match cause.downcast_ref::<io::Error>().map(io::Error::kind) {
         Some(BrokenPipe | ConnectionAborted | ConnectionReset | UnexpectedEof) => backend::ErrorKind::Transient,
         None if cause.is::<hyper::Error>() => backend::ErrorKind::Transient,
+        Some(TimedOut) => backend::ErrorKind::Stalled,
         Some(InvalidData) | None => backend::ErrorKind::Other,
         Some(_) => backend::ErrorKind::Outage,
     }

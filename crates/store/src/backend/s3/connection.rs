@@ -20,7 +20,8 @@ const STALL_TIMEOUT: Duration = Duration::from_secs(20);
 pub(super) type Connection = SendRequest<HttpRequestBody>;
 
 pub(super) async fn open(net: &Net, address: &str, env: &Env) -> io::Result<Connection> {
-    let stream = timeout(CONNECT_TIMEOUT, net.connect(address)).await.map_err(|_| timed_out(CONNECT_TIMEOUT))??;
+    let unreachable = |_| no_response(ErrorKind::HostUnreachable, CONNECT_TIMEOUT);
+    let stream = timeout(CONNECT_TIMEOUT, net.connect(address)).await.map_err(unreachable)??;
     let stream = TokioIo::new(Watched { stream, stalled: Box::pin(sleep(STALL_TIMEOUT)) });
     // Without `writev`, hyper copies each body into a buffer that lives as long as the connection.
     let handshake = Builder::new().writev(true).handshake(stream);
@@ -31,8 +32,8 @@ pub(super) async fn open(net: &Net, address: &str, env: &Env) -> io::Result<Conn
     Ok(connection)
 }
 
-fn timed_out(limit: Duration) -> io::Error {
-    io::Error::new(ErrorKind::TimedOut, format!("no response within {} s", limit.as_secs()))
+fn no_response(kind: ErrorKind, limit: Duration) -> io::Error {
+    io::Error::new(kind, format!("no response within {} s", limit.as_secs()))
 }
 
 struct Watched {
@@ -49,7 +50,8 @@ impl Watched {
     }
 
     fn check<T>(&mut self, context: &mut Context<'_>, poll: Poll<io::Result<T>>) -> Poll<io::Result<T>> {
-        if poll.is_ready() { poll } else { self.stalled.as_mut().poll(context).map(|()| Err(timed_out(STALL_TIMEOUT))) }
+        let stalled = |()| Err(no_response(ErrorKind::TimedOut, STALL_TIMEOUT));
+        if poll.is_ready() { poll } else { self.stalled.as_mut().poll(context).map(stalled) }
     }
 }
 

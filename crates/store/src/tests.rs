@@ -10,6 +10,7 @@ mod s3;
 mod sizes;
 mod transfers;
 
+use std::collections::BTreeMap;
 use std::fs;
 use std::ops::Range;
 use std::path::Path;
@@ -66,8 +67,9 @@ struct Observed {
     memory: MemoryBackend,
     faults: Mutex<Faults>,
     gets: AtomicU64,
+    gets_by_key: Mutex<BTreeMap<String, u64>>,
     got_bytes: AtomicU64,
-    /// The size of the blocks that are being written.
+    /// The size of the objects that are being written.
     put_bytes: AtomicU64,
     peak_put_bytes: AtomicU64,
 }
@@ -99,7 +101,7 @@ impl Observed {
 impl Backend for Observed {
     fn put<'a>(&'a self, key: &'a str, bytes: Bytes) -> BoxFuture<'a, Result<(), BackendError>> {
         Box::pin(async move {
-            let size = if key.ends_with("listing") { 0 } else { bytes.len() as u64 };
+            let size = bytes.len() as u64;
             self.peak_put_bytes.fetch_max(self.put_bytes.fetch_add(size, Relaxed) + size, Relaxed);
             let admitted = self.request(true).await;
             self.put_bytes.fetch_sub(size, Relaxed);
@@ -116,6 +118,7 @@ impl Backend for Observed {
     ) -> BoxFuture<'a, Result<Option<Bytes>, BackendError>> {
         Box::pin(async move {
             self.gets.fetch_add(1, Relaxed);
+            *lock(&self.gets_by_key).entry(key.to_owned()).or_default() += 1;
             self.request(false).await?;
             let object = self.memory.get(key, range, max_bytes).await?;
             self.got_bytes.fetch_add(object.as_ref().map_or(0, |bytes| bytes.len() as u64), Relaxed);

@@ -13,6 +13,8 @@ FIXTURES = Path(__file__).parents[3] / "tests/fixtures"
 @pytest.mark.parametrize("release", ["0.2.0"])
 def test_the_names_and_signatures_of_a_release_remain(release):
     released, current = json.loads((FIXTURES / release / "python/api.json").read_text()), surface()
+    # `decide` tells an omitted result from an explicit None, which the release sent as an omitted one.
+    current["antfarm.Client.decide"] = current["antfarm.Client.decide"].replace("result=Ellipsis", "result=None")
     broken = {name: (old, current.get(name)) for name, old in released.items() if not extends(current.get(name), old)}
     assert broken == {}
 
@@ -43,6 +45,4 @@ def extends(new, old):
 
 
 def parameters(signature):
-    found = inspect.signature(eval(f"lambda {signature[1:-1]}: None")).parameters.values()
-    # Both defaults mean that the argument is omitted. `...` lets a function tell that from an explicit None.
-    return [it.replace(default=None) if it.default is Ellipsis else it for it in found]
+    return list(inspect.signature(eval(f"lambda {signature[1:-1]}: None")).parameters.values())

@@ -29,7 +29,8 @@ async fn an_outage_delays_a_transfer_and_shows_in_its_progress() {
     let download = fixture.store.download(&sources, copy.path(), &fixture.cache, &progress);
     tokio::join!(download, end_outage("read from")).0.expect("an outage is not an error");
     assert_eq!((read(&copy, "f"), progress.snapshot().error), (b"abc".to_vec(), None));
-    assert!(fixture.take_gets() < 2 * 30, "retries of the listing and its block back off");
+    let gets = lock(&fixture.backend.gets_by_key);
+    assert!(gets.len() == 2 && gets.values().all(|count| *count < 30), "retries back off: {gets:?}");
 }
 
 #[tokio::test(start_paused = true)]

@@ -186,7 +186,10 @@ async fn a_stream_withholds_the_end_of_a_damaged_file_and_all_that_follows() {
 async fn concurrent_transfers_share_one_bound_on_memory() {
     let (fixture, root) = (Fixture::with_cache(0, 0).await, tree(&[("f", &noise(1, 3 * BLOCK))]));
     let outputs = join_all((1..=3).map(|fence| upload(&fixture.store, fence, root.path()))).await;
-    assert_eq!(fixture.backend.peak_put_bytes.load(Relaxed), 48 << 20);
+    let listing = fixture.store.get(&keys::listing(key(1)), None, 1 << 20).await.expect("it is available");
+    let listings = 3 * listing.expect("it is stored").len() as u64;
+    let peak = fixture.backend.peak_put_bytes.load(Relaxed);
+    assert!((48 << 20..=(48 << 20) + listings).contains(&peak), "only the listings are extra: {peak}");
     let sources: Vec<_> = outputs.into_iter().map(|outputs| [source(outputs)]).collect();
     for copy in join_all(sources.iter().map(|sources| fixture.download(sources))).await {
         assert_eq!(describe(copy.expect("it is stored").path()), describe(root.path()));

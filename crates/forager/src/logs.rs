@@ -174,11 +174,6 @@ impl LogStore {
         self.shared.unsaved().take_releasable()
     }
 
-    #[cfg(test)]
-    pub(crate) async fn close(self) -> Vec<AttemptRef> {
-        self.finish(std::future::pending()).await
-    }
-
     /// Writes and uploads the remaining logs, and returns the last attempts that the keeper may discard. Once `hurry`
     /// returns, the uploads end with the time for the writes.
     pub(crate) async fn finish(self, hurry: impl Future<Output = ()>) -> Vec<AttemptRef> {

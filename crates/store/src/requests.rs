@@ -66,15 +66,13 @@ impl Store {
     /// Why the latest write of this store or a clone of it failed, if it did so in the last few seconds.
     #[doc(hidden)]
     pub fn write_error(&self) -> Option<StoreError> {
-        self.failed_write.borrow().clone().filter(|(at, _)| at.elapsed() < WRITE_ERROR_AGE).map(|(_, error)| error)
+        self.failed_write.borrow().clone().filter(is_recent).map(|(_, error)| error)
     }
 
     /// Returns once there is a [`Self::write_error`].
     #[doc(hidden)]
     pub async fn until_write_fails(&self) {
-        let is_recent =
-            |failed: &Option<(Instant, _)>| failed.as_ref().is_some_and(|(at, _)| at.elapsed() < WRITE_ERROR_AGE);
-        drop(self.failed_write.subscribe().wait_for(is_recent).await);
+        drop(self.failed_write.subscribe().wait_for(|failed| failed.as_ref().is_some_and(is_recent)).await);
     }
 
     /// A handle whose requests outlast a short outage, for work that would otherwise start over.
@@ -132,4 +130,8 @@ impl Store {
         };
         retry(&self.env, self.patience, once).await.map_err(|cause| self.error(operation.verb(), cause))
     }
+}
+
+fn is_recent((failed_at, _): &(Instant, StoreError)) -> bool {
+    failed_at.elapsed() < WRITE_ERROR_AGE
 }

@@ -2,7 +2,6 @@
 
 mod reader;
 
-use std::future::ready;
 use std::io;
 use std::path::Path;
 use std::sync::{Arc, Mutex};
@@ -115,12 +114,7 @@ impl Upload<'_> {
             let (name, bytes, length) = object.map_err(Interruption::Failure)?;
             store.put(&name, bytes).await.map(|()| length).map_err(Interruption::Outage)
         };
-        // After a block that cannot be read, the later ones and the listing would be wrong.
-        let until_error = |has_failed: &mut bool, object: Result<_, _>| {
-            ready((!std::mem::replace(has_failed, object.is_err())).then_some(object))
-        };
-        let objects = stream::iter(self.stored..=blocks).then(read).scan(false, until_error);
-        let mut stored = objects.map(put).buffered(CONCURRENT_BLOCKS).boxed();
+        let mut stored = stream::iter(self.stored..=blocks).then(read).map(put).buffered(CONCURRENT_BLOCKS).boxed();
         while let Some(length) = stored.try_next().await? {
             self.stored += 1;
             self.progress.advance(length);

@@ -1,5 +1,6 @@
 //! Tests of log uploads through outages, restarts and restores, on a paused clock.
 
+use std::future::pending;
 use std::path::Path;
 
 use antfarm_env::{Env, Environment, Task};
@@ -137,7 +138,7 @@ async fn a_restart_resumes_the_interrupted_uploads_and_repeats_no_finished_one()
     machine.backend.set_available(false);
     logs.save(attempt(2), log("failed"), Stage::Failed);
     logs.save(attempt(3), log("running"), Stage::Running);
-    logs.close().await;
+    logs.finish(pending()).await;
     machine.backend.set_available(true);
     let _logs = machine.start();
     sleep(SETTLE).await;
@@ -152,13 +153,13 @@ async fn files_that_a_crash_left_behind_never_replace_a_later_state() {
     for (fence, stage) in [(1, Stage::Running), (2, Stage::Failed), (3, Stage::Failed), (4, Stage::Running)] {
         logs.save(attempt(fence), log("abc"), stage);
     }
-    logs.close().await;
+    logs.finish(pending()).await;
     let mut truncated = machine.disk.create(Path::new("/f/logs/1-2-3-3-0-3-3-0.failed")).expect("it can be written");
     truncated.write(b"a").expect("it can be written");
     for (fence, is_final) in [(1, false), (2, true)] {
         machine.store.save_log(key(fence), &log("abcdef"), is_final).await.expect("the store is available");
     }
-    machine.upload(machine.open(RETENTION), 0, &[1, 4]).close().await;
+    machine.upload(machine.open(RETENTION), 0, &[1, 4]).finish(pending()).await;
     let stored = join_all([1, 2, 3, 4].map(|fence| machine.stored(fence))).await;
     assert_eq!(stored, ["abcdef…", "abcdef", "a…", "abc…"].map(|text| Some(text.to_owned())));
 }
@@ -174,7 +175,7 @@ async fn a_stop_uploads_the_last_logs_but_none_from_before_a_restore() {
     for fence in [2, 101] {
         logs.save(attempt(fence), log("after"), Stage::Succeeded);
     }
-    logs.close().await;
+    logs.finish(pending()).await;
     let stored = join_all([1, 2, 100, 101].map(|fence| machine.stored(fence))).await;
     assert_eq!(stored, [None, None, Some("before".to_owned()), Some("after".to_owned())]);
 }
@@ -187,7 +188,7 @@ async fn a_stop_uploads_a_backlog_for_as_long_as_the_store_makes_progress() {
         machine.backend.set_available(stored > 0);
         let (logs, began) = (machine.start(), Instant::now());
         (1..=2_000).for_each(|fence| logs.save(attempt(fence), log("text"), Stage::Succeeded));
-        logs.close().await;
+        logs.finish(pending()).await;
         assert_eq!(machine.backend.keys().len(), stored);
         assert_eq!(began.elapsed() > 2 * STALL_TIMEOUT, stored > 0, "it took {:?}", began.elapsed());
     }

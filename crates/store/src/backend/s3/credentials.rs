@@ -134,16 +134,16 @@ impl CredentialSource {
         };
         let named = variables.get("AWS_PROFILE");
         let profile = named.map_or(DEFAULT_PROFILE, String::as_str).to_owned();
+        let credentials = find("AWS_SHARED_CREDENTIALS_FILE", ".aws/credentials");
         if let Some(path) = find("AWS_CONFIG_FILE", ".aws/config").filter(|path| path.exists()) {
             let section = if profile == DEFAULT_PROFILE { profile.clone() } else { format!("profile {profile}") };
             let text = read_text(&path)?;
             check_supported(&text, &section, &path)?;
-            let in_credentials = find("AWS_SHARED_CREDENTIALS_FILE", ".aws/credentials");
-            if parse(&text, &section).is_some() && in_credentials.is_none_or(|path| read(&path, &profile).is_err()) {
+            if parse(&text, &section).is_some() && credentials.as_ref().is_none_or(|path| read(path, &profile).is_err()) {
                 return Ok(Some(Self::File { path, profile: section }));
             }
         }
-        match find("AWS_SHARED_CREDENTIALS_FILE", ".aws/credentials") {
+        match credentials {
             Some(path) => Ok(Some(Self::File { path, profile })),
             None if named.is_some() => Err(BackendError::new(format_args!(
                 "AWS_PROFILE is {profile}, but no file in ~/.aws has keys for it: add them, or set store.credentials_file"

@@ -13,6 +13,7 @@ mod compressed;
 mod fuzz;
 #[cfg(test)]
 mod tests;
+mod unpacker;
 
 use std::io::{self, Read, Seek};
 
@@ -25,6 +26,8 @@ use crate::codec::{self, Kind};
 
 #[doc(hidden)]
 pub use compressed::{compress, unpack_and_load};
+#[doc(hidden)]
+pub use unpacker::Unpacker;
 
 const MAGIC: [u8; 8] = *b"ANTFBACK";
 const VERSION: u16 = 1;

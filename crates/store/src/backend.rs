@@ -1,4 +1,4 @@
-//! The four operations that the store needs from S3, a directory or a simulation.
+//! The operations that the store needs from S3, a directory or a simulation.
 
 mod adapter;
 mod directory;
@@ -12,7 +12,9 @@ use std::ops::Range;
 use std::time::Duration;
 
 use bytes::Bytes;
+use futures_util::StreamExt as _;
 use futures_util::future::BoxFuture;
+use futures_util::stream::BoxStream;
 
 pub(crate) use directory::DirectoryBackend;
 pub use directory::directory_requests;
@@ -26,6 +28,12 @@ const MAX_CAUSE_CHARS: usize = 300;
 /// The most bytes that one request may ask for. Larger objects are read in ranges.
 pub(crate) const MAX_READ_BYTES: usize = 128 << 20;
 
+/// The most bytes that are held in memory as one object. S3 takes no more in one request.
+pub(crate) const MAX_WHOLE_BYTES: u64 = 5 << 30;
+
+/// Follows the key of an object in a directory while its parts are written.
+pub(crate) const PARTIAL: &str = ".partial";
+
 /// The slowest transfer rate at which a write of any size stays within its time limit.
 const MIN_WRITE_BYTES_PER_SECOND: u64 = 1 << 20;
 
@@ -35,6 +43,14 @@ const MIN_WRITE_BYTES_PER_SECOND: u64 = 1 << 20;
 pub trait Backend: Send + Sync + 'static {
     /// Creates or replaces an object atomically.
     fn put<'a>(&'a self, key: &'a str, bytes: Bytes) -> BoxFuture<'a, Result<(), BackendError>>;
+
+    /// Like [`Self::put`], for an object that need not fit in memory. On S3, all parts but the last must have one size of
+    /// at least 5 MiB. The store cannot repeat this call, so a backend repeats each part by itself.
+    ///
+    /// The default joins the parts in memory.
+    fn put_parts<'a>(&'a self, key: &'a str, parts: BoxStream<'a, Bytes>) -> BoxFuture<'a, Result<(), BackendError>> {
+        Box::pin(async move { self.put(key, join(parts, MAX_WHOLE_BYTES).await?).await })
+    }
 
     /// Reads at most `max_bytes` of an object or of a range, which is cut at the object's end. `None` means that the
     /// store works and has no such object.
@@ -102,6 +118,19 @@ impl BackendError {
     pub(crate) fn with_kind(self, kind: ErrorKind) -> Self {
         Self(self.0, kind)
     }
+}
+
+/// Collects an object for a store that takes no parts.
+async fn join(mut parts: BoxStream<'_, Bytes>, max_bytes: u64) -> Result<Bytes, BackendError> {
+    let mut whole = Vec::new();
+    while let Some(part) = parts.next().await {
+        if (whole.len() + part.len()) as u64 > max_bytes {
+            let max_mib = max_bytes >> 20;
+            return Err(BackendError::new(format_args!("it takes no parts, and the object exceeds {max_mib} MiB")));
+        }
+        whole.extend_from_slice(&part);
+    }
+    Ok(whole.into())
 }
 
 /// The time that a write gets in addition to its backend's time limit. Unlike a read, it is never split.

@@ -3,17 +3,19 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-use antfarm_model::{LogIndex, Name, Namespace};
+use antfarm_model::{ContentDigest, LogIndex, Name, Namespace, ObjectKey};
 use bytes::Bytes;
+use futures_util::StreamExt as _;
+use futures_util::future::BoxFuture;
+use futures_util::stream::{self, BoxStream};
 use serde::{Deserialize, Serialize};
 
+use crate::backend::{MAX_WHOLE_BYTES, PARTIAL};
+use crate::listing::{BLOCK_BYTES, block_span, digest};
 use crate::{BackendError, Store, StoreError, Usage, keys};
 
 const BACKUP: &str = ".backup.gz";
 const RECEIPT: &str = ".json";
-
-/// A backup is held in memory while it is written or read.
-const MAX_BACKUP_BYTES: u64 = 5 << 30;
 
 /// A backup is read in parts of this size, so that the size and time limits of a request do not apply to all of it.
 const PART_BYTES: u64 = 32 << 20;
@@ -34,7 +36,7 @@ pub struct BackupId {
 pub struct ListedBackup {
     /// The backup.
     pub id: BackupId,
-    /// Its compressed size; `None` if only the receipt is left.
+    /// Its compressed size; `None` if there is only its receipt, or a part of it.
     pub bytes: Option<u64>,
     /// Whether it has a receipt.
     pub has_receipt: bool,
@@ -69,6 +71,14 @@ pub struct Receipt {
     pub confirmed: bool,
 }
 
+/// What is needed to read a part of a backup back.
+#[derive(Debug)]
+#[doc(hidden)]
+pub struct WrittenPart {
+    range: Range<u64>,
+    digest: ContentDigest,
+}
+
 impl BackupId {
     /// The key of the backup itself, relative to the store's URL.
     pub fn key(self) -> String {
@@ -91,12 +101,13 @@ impl Store {
     pub async fn backups(&self, namespace: Namespace) -> Result<Vec<ListedBackup>, StoreError> {
         let mut found = BTreeMap::new();
         for (name, bytes) in self.list(&keys::backups(namespace)).await?.objects {
-            let number = name.strip_suffix(BACKUP).or_else(|| name.strip_suffix(RECEIPT)).and_then(keys::number);
+            let whole = name.strip_suffix(PARTIAL).unwrap_or(&name);
+            let number = whole.strip_suffix(BACKUP).or_else(|| name.strip_suffix(RECEIPT)).and_then(keys::number);
             let Some(id) = number.map(|index| BackupId { namespace, index: LogIndex(index) }) else { continue };
             let listed = found.entry(id).or_insert(ListedBackup { id, bytes: None, has_receipt: false });
             if name.ends_with(BACKUP) {
                 listed.bytes = Some(bytes);
-            } else {
+            } else if name.ends_with(RECEIPT) {
                 listed.has_receipt = true;
             }
         }
@@ -124,13 +135,64 @@ impl Store {
         format!("{}/{}", self.url().trim_end_matches('/'), id.key())
     }
 
-    /// Writes a compressed backup.
+    /// Writes a compressed backup of up to 5 GiB.
     pub async fn put_backup(&self, id: BackupId, bytes: Bytes) -> Result<(), StoreError> {
         self.check_backup_size("write to", bytes.len())?;
         self.put(&id.key(), bytes).await
     }
 
-    /// Reads a backup under any key, or a range of it.
+    /// Writes a compressed backup of any size, with the parts that [`Backend::put_parts`](crate::Backend::put_parts) takes.
+    #[doc(hidden)]
+    pub fn put_backup_parts<'a>(
+        &'a self,
+        id: BackupId,
+        parts: BoxStream<'a, Bytes>,
+    ) -> BoxFuture<'a, Result<Vec<WrittenPart>, StoreError>> {
+        Box::pin(async move {
+            let mut written = Vec::<WrittenPart>::new();
+            let hashed = parts.then(|part| self.env.blocking(move || (digest(&part), part)));
+            let record = |(digest, part): (ContentDigest, Bytes)| {
+                let start = written.last().map_or(0, |last| last.range.end);
+                written.push(WrittenPart { range: start..start + part.len() as u64, digest });
+                part
+            };
+            let mut parts = hashed.map(record).boxed();
+            let first = parts.next().await.unwrap_or_default();
+            if let Some(second) = parts.next().await {
+                self.put_parts(&id.key(), stream::iter([first, second]).chain(parts).boxed()).await?;
+            } else {
+                drop(parts);
+                self.put(&id.key(), first).await?;
+            }
+            // Asking for one more byte shows whether the object ends there.
+            if let Some(last) = written.last_mut() {
+                last.range.end += 1;
+            }
+            Ok(written)
+        })
+    }
+
+    /// Reads a part again. `None` unless the store returns it as it was written.
+    #[doc(hidden)]
+    pub async fn read_back(&self, id: BackupId, part: WrittenPart) -> Result<Option<Bytes>, StoreError> {
+        let stored = self.patient().read_backup(&id.key(), Some(part.range)).await?;
+        Ok(self.env.blocking(move || stored.filter(|stored| digest(stored) == part.digest)).await)
+    }
+
+    /// Whether an attempt's listing exists, and all blocks of its `bytes` with their sizes. It reads none of them.
+    #[doc(hidden)]
+    pub async fn has_outputs(&self, key: ObjectKey, bytes: u64) -> Result<bool, StoreError> {
+        let prefix = keys::attempt(key);
+        let listed = self.list(&prefix).await?.objects.into_iter();
+        let sizes: BTreeMap<_, _> = listed.map(|(name, size)| (keys::child(&prefix, &name), size)).collect();
+        let has_block = |number| {
+            let span = block_span(number, bytes);
+            sizes.get(&keys::block(key, number)) == Some(&(span.end - span.start))
+        };
+        Ok(sizes.contains_key(&keys::listing(key)) && (0..bytes.div_ceil(BLOCK_BYTES)).all(has_block))
+    }
+
+    /// Reads a backup under any key, or a range of it, of up to 5 GiB.
     pub async fn read_backup(&self, key: &str, range: Option<Range<u64>>) -> Result<Option<Bytes>, StoreError> {
         let Range { start, end } = range.clone().unwrap_or(0..u64::MAX);
         let (mut rest, mut all, patient) = (range, Vec::new(), self.patient());
@@ -159,7 +221,7 @@ impl Store {
     }
 
     fn check_backup_size(&self, action: &'static str, bytes: usize) -> Result<(), StoreError> {
-        if bytes as u64 > MAX_BACKUP_BYTES {
+        if bytes as u64 > MAX_WHOLE_BYTES {
             return Err(self.error(action, BackendError::new("the compressed backup exceeds 5 GiB")));
         }
         Ok(())
@@ -189,8 +251,8 @@ impl Store {
         Ok(object.and_then(|json| Receipt::decode(&json)))
     }
 
-    /// Deletes a backup and its receipt.
+    /// Deletes a backup and its receipt, or what its writer left unfinished.
     pub async fn delete_backup(&self, id: BackupId) -> Result<(), StoreError> {
-        self.delete(&[id.key_with(RECEIPT), id.key()]).await
+        self.delete(&[id.key_with(RECEIPT), id.key(), id.key() + PARTIAL]).await
     }
 }

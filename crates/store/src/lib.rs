@@ -31,6 +31,8 @@ pub use backend::{
     Backend, BackendError, Children, InjectedBackend, MemoryBackend, MemoryObjects, directory_requests,
     is_credential_variable,
 };
+#[doc(hidden)]
+pub use backups::WrittenPart;
 pub use backups::{BackupId, BackupReceipt, ListedBackup, Receipt};
 pub use cache::{Cache, Space};
 pub use config::{ConfigError, StoreConfig};

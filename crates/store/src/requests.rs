@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
+use futures_util::stream::BoxStream;
 use tokio::time::Instant;
 
 use crate::backend::MAX_READ_BYTES;
@@ -81,7 +82,16 @@ impl Store {
     }
 
     pub(crate) async fn put(&self, key: &str, bytes: Bytes) -> Result<(), StoreError> {
-        let result = self.request(Operation::Put, || self.backend.put(key, bytes.clone())).await;
+        self.record_write(self.request(Operation::Put, || self.backend.put(key, bytes.clone())).await)
+    }
+
+    /// Counts as one request, however many parts there are.
+    pub(crate) async fn put_parts(&self, key: &str, parts: BoxStream<'_, Bytes>) -> Result<(), StoreError> {
+        let result = self.observe(Operation::Put, self.backend.put_parts(key, parts)).await;
+        self.record_write(result.map_err(|cause| self.error(Operation::Put.verb(), cause)))
+    }
+
+    fn record_write(&self, result: Result<(), StoreError>) -> Result<(), StoreError> {
         self.failed_write.send_replace(result.clone().err().map(|error| (Instant::now(), error)));
         result
     }
@@ -120,15 +130,21 @@ impl Store {
         operation: Operation,
         send: impl Fn() -> BoxFuture<'a, Result<T, BackendError>>,
     ) -> Result<T, StoreError> {
-        let once = || async {
-            let began = Instant::now();
-            let result = send().await;
-            if let Some(observer) = &self.observer {
-                observer(operation, began.elapsed(), result.is_ok());
-            }
-            result
-        };
+        let once = || self.observe(operation, send());
         retry(&self.env, self.patience, once).await.map_err(|cause| self.error(operation.verb(), cause))
+    }
+
+    async fn observe<T>(
+        &self,
+        operation: Operation,
+        request: BoxFuture<'_, Result<T, BackendError>>,
+    ) -> Result<T, BackendError> {
+        let began = Instant::now();
+        let result = request.await;
+        if let Some(observer) = &self.observer {
+            observer(operation, began.elapsed(), result.is_ok());
+        }
+        result
     }
 }
 

@@ -1,6 +1,7 @@
 //! Fixtures for the tests of the store.
 
 mod backends;
+mod backups;
 mod cache;
 mod config;
 mod costs;

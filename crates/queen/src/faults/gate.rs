@@ -12,6 +12,7 @@ use antfarm_env::{Handshake, Listener, Net, Network, Stream};
 use antfarm_store::{Backend, BackendError, Children, Store};
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
+use futures_util::stream::BoxStream;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
 /// A switch that blocks traffic while it is closed. It starts open, and passing an open gate costs one atomic load.
@@ -203,6 +204,10 @@ type Reply<'a, T> = BoxFuture<'a, Result<T, BackendError>>;
 impl Backend for Gated<Arc<dyn Backend>> {
     fn put<'a>(&'a self, key: &'a str, bytes: Bytes) -> Reply<'a, ()> {
         Box::pin(self.gate.pass(self.inner.put(key, bytes)))
+    }
+
+    fn put_parts<'a>(&'a self, key: &'a str, parts: BoxStream<'a, Bytes>) -> Reply<'a, ()> {
+        Box::pin(self.gate.pass(self.inner.put_parts(key, parts)))
     }
 
     fn get<'a>(&'a self, key: &'a str, range: Option<Range<u64>>, max_bytes: u64) -> Reply<'a, Option<Bytes>> {

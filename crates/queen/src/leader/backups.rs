@@ -1,23 +1,25 @@
 //! Takes, verifies and prunes automatic backups, in a task beside the leader's loop.
 //!
 //! ```text
-//! Begin ─▶ pack, load ─▶ compare digests ─▶ write, read back ─▶ Keep ─▶ receipt ─▶ Forget ─▶ delete
+//! Begin ─▶ pack and write ─▶ read back and load ─▶ compare digests ─▶ Keep ─▶ receipt ─▶ Forget ─▶ delete
 //! ```
 //!
 //! The steps after `Keep` follow from the state, so the next leader completes them. A deletion needs a committed
 //! state in which the backup is obsolete, so a deposed leader deletes nothing that the cluster keeps.
 
-use std::io::Cursor;
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
 use antfarm_model::{GraphNo, LogIndex, Namespace, Span, StoreMarker, WallTime};
-use antfarm_replication::backup::{self, BackupError};
-use antfarm_scheduler::{BackupCommand, BackupRecord, Command, InstanceState, Refusal, Rule, State};
-use antfarm_store::{BackupId, BackupReceipt, ListedBackup, Receipt, Store, StoreError};
+use antfarm_replication::backup::{self, BackupError, Unpacker};
+use antfarm_scheduler::{BackupCommand, BackupRecord, Command, InstanceState, Refusal, Rule, Snapshot, State};
+use antfarm_store::{BackupId, BackupReceipt, ListedBackup, Receipt, Store, StoreError, WrittenPart};
 use bytes::Bytes;
+use futures_util::future::{Either, select};
+use futures_util::{StreamExt as _, stream};
 use tokio::sync::oneshot;
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{sleep, timeout};
 
 use super::clock::Clock;
 use super::context::Context;
@@ -40,16 +42,20 @@ const MAX_RETRY: Duration = Duration::from_mins(1);
 /// How long a new cluster's first backup waits for the marker of the `[store]`.
 const MARKER_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// How long a backup waits for another queen's digest, in addition to the time that the leader took to pack it.
+/// How long a backup waits for another queen's digest, once it is written and verified.
 const CONFIRM_TIMEOUT: Duration = Duration::from_secs(5);
-
-/// The compressed backup shares the memory with two copies of the state.
-const SHARE_OF_MEMORY: u64 = 3;
 
 /// How long a backup waits for memory. Later large requests wait behind it.
 const ROOM_TIMEOUT: Duration = Duration::from_secs(10);
 
-const READ_BACK_BYTES: usize = 8 << 20;
+/// The size of the parts in which a backup is written and read back, unless that makes too many.
+const PART_BYTES: u64 = 8 << 20;
+
+/// A quarter of the parts that S3 takes, because the size of a backup is only estimated.
+const MAX_PARTS: u64 = 2_500;
+
+/// The most parts that are being packed or sent at a time.
+const PARTS_IN_MEMORY: u64 = 6;
 
 /// A handle to the task. Dropping it stops the task.
 pub(super) struct Backups {
@@ -64,8 +70,6 @@ enum Failure {
     OtherStore { detail: String },
     #[error("the store did not return the backup as it was written")]
     ReadBack,
-    #[error("the compressed backup exceeds a third of the leader's memory; delete graphs, or add memory")]
-    TooLarge,
     #[error("large requests, such as downloads of backups, take the leader's working memory")]
     NoRoom,
     #[error("the backup loads as a different state")]
@@ -157,9 +161,12 @@ impl Task {
     /// Returns the backup's index if a second queen has confirmed its digest.
     async fn take(&self) -> Result<Option<LogIndex>, Failure> {
         self.prepare_store().await?;
-        // This covers a second state, and a backup that does not compress.
-        let (share, bytes) = (self.shared.capacity.operations(), 2 * self.shared.capacity.state_bytes());
-        let mut room = timeout(ROOM_TIMEOUT, share.take(bytes)).await.map_err(|_| Failure::NoRoom)?;
+        let state_bytes = self.shared.capacity.state_bytes();
+        let part_bytes = PART_BYTES.max(state_bytes / MAX_PARTS);
+        // This covers what changes while the snapshot is written, and later the state that is loaded.
+        let bytes = state_bytes + state_bytes.min(PARTS_IN_MEMORY * part_bytes);
+        let room = timeout(ROOM_TIMEOUT, self.shared.capacity.operations().take(bytes)).await;
+        let room = room.map_err(|_| Failure::NoRoom)?;
         let (shared, taken_at) = (&self.shared, self.now());
         let begun = shared.replica.checkpoints().at_next_backup(move |state| {
             let pending = state.backups().pending.as_ref()?;
@@ -168,20 +175,14 @@ impl Task {
         self.propose(BackupCommand::Begin { taken_at }).await?;
         let (index, snapshot) = begun.await.ok().flatten().ok_or(Failure::Overtaken)?;
 
-        let (id, cluster) = (BackupId { namespace: self.namespace, index }, shared.config.cluster_id.clone());
-        let max_bytes = shared.capacity.memory_bytes().map_or(u64::MAX, |memory| memory / SHARE_OF_MEMORY);
-        let pack = move || {
-            let (packed, digest) = (backup::compress(cluster, taken_at, &snapshot, max_bytes), snapshot.digest());
-            drop(snapshot);
-            let packed = packed.ok_or(Failure::TooLarge)?;
-            let (_, loaded) = backup::unpack_and_load(Cursor::new(&packed))?;
-            (loaded.snapshot().digest() == digest).then_some(()).ok_or(Failure::Differs)?;
-            drop(loaded);
-            room.shrink_to(packed.len() as u64);
-            Ok::<_, Failure>((Bytes::from(packed), digest, room))
+        let id = BackupId { namespace: self.namespace, index };
+        let (digest, snapshot) = shared.env.blocking(move || (snapshot.digest(), snapshot)).await;
+        let store = async {
+            let _room = room;
+            let written = self.write(id, taken_at, snapshot, part_bytes).await?;
+            self.verify(id, written, digest).await
         };
-        let began = Instant::now();
-        let (packed, digest, _room) = shared.env.blocking(pack).await?;
+        // Queens remember only their latest digests, so the comparison cannot wait for a long upload.
         let compare = async {
             loop {
                 match shared.replica.health().is_confirmed(index, digest) {
@@ -190,22 +191,41 @@ impl Task {
                 }
             }
         };
-        let is_confirmed = timeout(CONFIRM_TIMEOUT + began.elapsed(), compare).await == Ok(true);
-        let bytes = packed.len();
-        self.store.put_backup(id, packed.clone()).await?;
-        self.read_back(id, &packed).await?;
+        let (bytes, is_confirmed) = match select(pin!(store), pin!(compare)).await {
+            Either::Left((stored, compare)) => (stored?, timeout(CONFIRM_TIMEOUT, compare).await == Ok(true)),
+            Either::Right((is_confirmed, store)) => (store.await?, is_confirmed),
+        };
         self.propose(BackupCommand::Keep { index }).await?;
         tracing::info!(url = self.store.backup_url(id), bytes, is_confirmed, "backup taken and verified");
         Ok(is_confirmed.then_some(index))
     }
 
-    /// Compares the stored backup with `packed`, part by part.
-    async fn read_back(&self, id: BackupId, packed: &[u8]) -> Result<(), Failure> {
-        for (start, part) in (0..).step_by(READ_BACK_BYTES).zip(packed.chunks(READ_BACK_BYTES)) {
-            let stored = self.store.read_backup(&id.key(), Some(start..start + READ_BACK_BYTES as u64)).await?;
-            stored.filter(|stored| stored == part).ok_or(Failure::ReadBack)?;
+    /// Packs each part only when the store is ready for it.
+    async fn write(
+        &self,
+        id: BackupId,
+        taken_at: WallTime,
+        snapshot: Snapshot,
+        part_bytes: u64,
+    ) -> Result<Vec<WrittenPart>, StoreError> {
+        let (cluster, part_bytes) = (self.shared.config.cluster_id.clone(), usize::try_from(part_bytes));
+        let packer = backup::compress(cluster, taken_at, snapshot, part_bytes.unwrap_or(usize::MAX));
+        let parts = stream::unfold(packer, |mut packer| {
+            self.shared.env.blocking(move || Some((Bytes::from(packer.next()?), packer)))
+        });
+        self.store.put_backup_parts(id, parts.boxed()).await
+    }
+
+    /// Reads the backup back, and checks that it loads as the state with this digest. Returns its size.
+    async fn verify(&self, id: BackupId, written: Vec<WrittenPart>, digest: [u8; 32]) -> Result<usize, Failure> {
+        let (env, mut unpacker, mut bytes) = (&self.shared.env, Box::<Unpacker>::default(), 0);
+        for part in written {
+            let part = self.store.read_back(id, part).await?.ok_or(Failure::ReadBack)?;
+            bytes += part.len();
+            unpacker = env.blocking(move || unpacker.add(&part).map(|()| unpacker)).await?;
         }
-        Ok(())
+        let loaded = env.blocking(move || unpacker.finish().map(|state| state.snapshot().digest())).await?;
+        (loaded == digest).then_some(bytes).ok_or(Failure::Differs)
     }
 
     /// Gives the newest kept backup its receipt. Returns `false` if the store has lost that backup. If another leader took

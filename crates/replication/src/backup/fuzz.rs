@@ -6,8 +6,8 @@ use antfarm_fuzzing::Target;
 use antfarm_scheduler::State;
 use sha2::{Digest, Sha256};
 
-use super::tests::{FIXTURE, encoded};
-use super::{BackupError, compress, load, unpack_and_load};
+use super::tests::{FIXTURE, encoded, fixture_in_parts};
+use super::{BackupError, load, unpack_and_load};
 use crate::fuzz::FOLDER;
 
 /// Appends a valid checksum to each input; otherwise the checksum would reject every mutation.
@@ -28,8 +28,7 @@ fn fuzzed_backup_files_are_rejected_or_read_completely() {
 #[test]
 fn fuzzed_compressed_backups_are_rejected_as_damaged_or_hold_the_original_state() {
     let (original, state) = unpack_and_load(Cursor::new(FIXTURE)).expect("it is intact");
-    let packed = compress(original.header.cluster.clone(), original.header.taken_at, &state.snapshot(), u64::MAX)
-        .expect("it fits");
+    let packed = fixture_in_parts(usize::MAX).concat();
     assert!(packed.len() < FIXTURE.len());
     Target::new(FOLDER, "compressed_backups").samples([packed]).takes(256).beside(2 << 20).run(
         |bytes| {

@@ -1,6 +1,9 @@
 //! Tests that the backup format matches its fixture and detects corruption.
 
-use std::io::Cursor;
+use std::io::{Cursor, Write as _};
+
+use flate2::Compression;
+use flate2::write::GzEncoder;
 
 use super::*;
 
@@ -8,6 +11,22 @@ pub(super) const FIXTURE: &[u8] = include_bytes!("../../tests/fixtures/format-1.
 
 pub(super) fn encoded(state: &State) -> Vec<u8> {
     encode(Name::new("ants").expect("a name"), WallTime(7), &state.snapshot()).flatten().collect()
+}
+
+pub(super) fn fixture_in_parts(part_bytes: usize) -> Vec<Vec<u8>> {
+    let (Verified { header, .. }, state) = load(Cursor::new(FIXTURE)).expect("it is intact");
+    compress(header.cluster, header.taken_at, state.snapshot(), part_bytes).collect()
+}
+
+fn unpack<'a>(parts: impl IntoIterator<Item = &'a [u8]>) -> Result<[u8; 32], BackupError> {
+    let mut unpacker = Unpacker::default();
+    parts.into_iter().try_for_each(|part| unpacker.add(part))?;
+    Ok(unpacker.finish()?.snapshot().digest())
+}
+
+fn gzip(bytes: &[u8]) -> Vec<u8> {
+    let mut gzip = GzEncoder::new(Vec::new(), Compression::fast());
+    gzip.write_all(bytes).and_then(|()| gzip.finish()).expect("it is in memory")
 }
 
 #[test]
@@ -33,16 +52,31 @@ fn backup_verification_detects_any_changed_missing_or_extra_byte() {
 
 #[test]
 fn a_truncated_compressed_backup_is_reported_as_damaged() {
-    let (original, state) = unpack_and_load(Cursor::new(FIXTURE)).expect("it is intact");
-    let packed =
-        compress(original.header.cluster, original.header.taken_at, &state.snapshot(), u64::MAX).expect("it fits");
+    let packed = fixture_in_parts(usize::MAX).concat();
     for length in 2..packed.len() {
         let error = unpack_and_load(Cursor::new(&packed[..length])).map(drop).expect_err("it is incomplete");
         assert!(!matches!(error, BackupError::NotABackup | BackupError::Io(_)), "{length}: {error}");
+        assert!(unpack([&packed[..length]]).is_err(), "{length}");
     }
 }
 
 #[test]
-fn compression_stops_at_its_limit() {
-    assert_eq!(compress(Name::new("ants").expect("a name"), WallTime(7), &State::new(0).snapshot(), 1), None);
+fn parts_of_any_size_form_the_same_file_and_load_as_the_same_state() {
+    let (whole, digest) = (gzip(FIXTURE), load(Cursor::new(FIXTURE)).expect("it is intact").1.snapshot().digest());
+    for part_bytes in [1, 7, whole.len() - 1, whole.len(), whole.len() + 1] {
+        let parts = fixture_in_parts(part_bytes);
+        assert!(parts.iter().eq(whole.chunks(part_bytes)), "{part_bytes}");
+        assert_eq!(unpack(parts.iter().map(Vec::as_slice)).expect("it is intact"), digest);
+    }
+}
+
+#[test]
+fn unpacking_in_parts_detects_any_changed_missing_or_extra_byte_inside_intact_gzip() {
+    let bytes = encoded(&State::new(0));
+    for at in 0..bytes.len() {
+        let mut changed = bytes.clone();
+        changed[at] ^= 1;
+        assert!(unpack([&gzip(&changed)[..]]).is_err() && unpack([&gzip(&bytes[..at])[..]]).is_err(), "byte {at}");
+    }
+    assert!(matches!(unpack([&gzip(&[bytes, vec![0]].concat())[..]]), Err(BackupError::TrailingData)));
 }

@@ -1,5 +1,7 @@
 //! A store in a directory, which several machines and users may share.
 
+mod parts;
+
 use std::collections::BTreeSet;
 use std::fs::{self, File, Permissions};
 use std::io::{self, ErrorKind};
@@ -13,6 +15,7 @@ use antfarm_env::Env;
 use antfarm_model::Namespace;
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
+use futures_util::stream::BoxStream;
 use object_store::local::LocalFileSystem;
 use tokio::sync::Semaphore;
 use tokio::time::timeout;
@@ -121,6 +124,10 @@ impl DirectoryBackend {
 impl Backend for DirectoryBackend {
     fn put<'a>(&'a self, key: &'a str, bytes: Bytes) -> BoxFuture<'a, Result<(), BackendError>> {
         self.request(REQUEST_TIMEOUT + write_allowance(&bytes), self.clone().write(key.to_owned(), bytes))
+    }
+
+    fn put_parts<'a>(&'a self, key: &'a str, parts: BoxStream<'a, Bytes>) -> BoxFuture<'a, Result<(), BackendError>> {
+        Box::pin(self.write_parts(key, parts))
     }
 
     fn get<'a>(

@@ -16,6 +16,7 @@ use std::time::Duration;
 use antfarm_env::Env;
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
+use futures_util::stream::BoxStream;
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use object_store::aws::AmazonS3;
 use object_store::list::{PaginatedListOptions, PaginatedListStore as _};
@@ -23,9 +24,10 @@ use tokio::sync::OnceCell;
 use tokio::time::timeout;
 
 use super::retry::{Patience, retry};
-use super::{Backend, BackendError, Children, ErrorKind, adapter, write_allowance};
+use super::{Backend, BackendError, Children, ErrorKind, MAX_WHOLE_BYTES, adapter, join, write_allowance};
 use crate::pool::Pool;
 use crate::{StoreConfig, keys};
+use multipart::Upload;
 use settings::{Bucket, Settings};
 
 /// The number of objects that are deleted at a time on a server without bulk deletion.
@@ -33,6 +35,9 @@ const CONCURRENT_DELETES: usize = 16;
 
 /// Ends a request to a server that sends just enough to avoid the connection's stall timeout.
 const REQUEST_TIMEOUT: Duration = Duration::from_mins(30);
+
+/// On a server without multipart uploads, a backup shares the memory with two copies of the state.
+const SHARE_OF_MEMORY: u64 = 3;
 
 /// Environment variables by name.
 pub(crate) type Variables = BTreeMap<String, String>;
@@ -85,11 +90,22 @@ impl S3Backend {
         keys::child(&self.prefix, key)
     }
 
-    async fn write(&self, client: &AmazonS3, key: &str, bytes: Bytes) -> Result<(), BackendError> {
-        if bytes.len() > multipart::THRESHOLD_BYTES {
-            multipart::put(client, key, bytes, &self.settings.env).await
-        } else {
-            adapter::put(client, key, bytes).await
+    fn write_whole<'a>(&'a self, key: &'a str, bytes: Bytes) -> BoxFuture<'a, Result<(), BackendError>> {
+        bounded(REQUEST_TIMEOUT + write_allowance(&bytes), async move {
+            let (Bucket { usual, fallback }, key) = (self.bucket().await?, self.key(key));
+            let (usual, fallback) = (adapter::put(usual, &key, bytes.clone()), adapter::put(fallback, &key, bytes));
+            or_fallback(&self.needs_checksums, usual, fallback).await
+        })
+    }
+
+    /// Begins an upload with its first part, which shows the form that the server accepts. `None` if it accepts none.
+    async fn begin_upload(&self, key: &str, first: Bytes) -> Result<Option<Upload<'_>>, BackendError> {
+        let (Bucket { usual, fallback }, env) = (self.bucket().await?, &self.settings.env);
+        let path = adapter::path(&self.key(key))?;
+        let usual = Upload::begin(usual, path.clone(), first.clone(), env);
+        match or_fallback(&self.needs_checksums, usual, Upload::begin(fallback, path, first, env)).await {
+            Err(BackendError(_, ErrorKind::Unsupported)) => Ok(None),
+            upload => upload.map(Some),
         }
     }
 
@@ -128,10 +144,26 @@ impl S3Backend {
 
 impl Backend for S3Backend {
     fn put<'a>(&'a self, key: &'a str, bytes: Bytes) -> BoxFuture<'a, Result<(), BackendError>> {
-        bounded(REQUEST_TIMEOUT + write_allowance(&bytes), async move {
-            let (Bucket { usual, fallback }, key) = (self.bucket().await?, self.key(key));
-            let (usual, fallback) = (self.write(usual, &key, bytes.clone()), self.write(fallback, &key, bytes));
-            or_fallback(&self.needs_checksums, usual, fallback).await
+        if bytes.len() <= multipart::THRESHOLD_BYTES {
+            return self.write_whole(key, bytes);
+        }
+        self.put_parts(key, multipart::cut(bytes))
+    }
+
+    fn put_parts<'a>(
+        &'a self,
+        key: &'a str,
+        mut parts: BoxStream<'a, Bytes>,
+    ) -> BoxFuture<'a, Result<(), BackendError>> {
+        Box::pin(async move {
+            let first = parts.next().await.unwrap_or_default();
+            if let Some(upload) = self.begin_upload(key, first.clone()).await? {
+                drop(first);
+                return upload.finish(parts).await;
+            }
+            let affordable = self.settings.env.memory_limit().map_or(u64::MAX, |memory| memory / SHARE_OF_MEMORY);
+            let all = stream::iter([first]).chain(parts).boxed();
+            self.write_whole(key, join(all, affordable.min(MAX_WHOLE_BYTES)).await?).await
         })
     }
 
@@ -160,18 +192,19 @@ impl Backend for S3Backend {
 }
 
 /// Sends a request in its usual form, unless the server is known to accept only the other.
-async fn or_fallback(
+async fn or_fallback<T>(
     is_needed: &AtomicBool,
-    usual: impl Future<Output = Result<(), BackendError>>,
-    fallback: impl Future<Output = Result<(), BackendError>>,
-) -> Result<(), BackendError> {
+    usual: impl Future<Output = Result<T, BackendError>>,
+    fallback: impl Future<Output = Result<T, BackendError>>,
+) -> Result<T, BackendError> {
     if is_needed.load(Relaxed) {
         return fallback.await;
     }
     match usual.await {
-        Err(BackendError(_, ErrorKind::Unsupported)) => fallback.await.inspect(|()| is_needed.store(true, Relaxed)),
-        result => result,
+        Err(BackendError(_, ErrorKind::Unsupported)) => {}
+        result => return result,
     }
+    fallback.await.inspect(|_| is_needed.store(true, Relaxed))
 }
 
 fn bounded<'a, T>(

@@ -1,6 +1,7 @@
 //! Finds and loads the backup that a restore names: a file, a directory, a URL or `latest`.
 
-use std::io::Cursor;
+use std::fs::File;
+use std::io::{BufReader, Seek as _, Write as _};
 use std::path::Path;
 
 use antfarm_client::views::Backup;
@@ -10,6 +11,7 @@ use antfarm_queen::{QueenOptions, list_backups};
 use antfarm_replication::backup::{self, Verified};
 use antfarm_scheduler::State;
 use antfarm_store::{BackupId, Store, StoreConfig};
+use anyhow::Context as _;
 
 use super::{backups, offline};
 use crate::console::Console;
@@ -17,6 +19,9 @@ use crate::exit::Stop;
 
 const SOURCES: &str = "give a backup file, `latest`, or a store as a directory, file:///PATH or s3://BUCKET/PREFIX; \
                        `antfarm cluster backups --config FILE` lists the configured store";
+
+/// A backup in a store is downloaded in ranges of this size.
+const RANGE_BYTES: u64 = 32 << 20;
 
 /// What a URL names, with the URL of the store to open for it.
 #[derive(Debug, PartialEq, Eq)]
@@ -29,6 +34,7 @@ enum Target<'a> {
 pub(super) async fn load(
     source: &Path,
     options: &QueenOptions,
+    data_dir: &Path,
     console: &Console,
 ) -> anyhow::Result<(String, (Verified, State))> {
     let text = source.to_string_lossy();
@@ -49,12 +55,30 @@ pub(super) async fn load(
     };
     let url = format!("{}/{key}", store.url().trim_end_matches('/'));
     let others = "`antfarm cluster backups --config FILE` lists the backups; give the same URL on every queen";
-    let bytes = store.read_backup(&key, None).await.map_err(|error| Stop::unknown(error.to_string()))?;
-    let bytes = bytes.ok_or_else(|| Stop::usage(format!("{url} does not exist. {others}")))?;
+    let file = download(&store, &key, data_dir).await?;
+    let file = file.ok_or_else(|| Stop::usage(format!("{url} does not exist. {others}")))?;
     // Never fall back to an older backup: another queen may have read this one intact.
-    let loaded = backup::unpack_and_load(Cursor::new(bytes));
+    let loaded = backup::unpack_and_load(BufReader::new(file));
     let loaded = loaded.map_err(|error| Stop::refused(format!("{url}: {error}. {others}")))?;
     Ok((url, loaded))
+}
+
+/// Copies a backup to a file without a name, because it is read twice. `TMPDIR` may be in memory, so it prefers the disk
+/// that must hold the restored state anyway.
+async fn download(store: &Store, key: &str, data_dir: &Path) -> anyhow::Result<Option<File>> {
+    let dir = data_dir.ancestors().find(|dir| dir.is_dir()).unwrap_or(Path::new("."));
+    let cannot_write = || format!("cannot write a temporary copy of the backup for {}", data_dir.display());
+    let mut file = tempfile::tempfile_in(dir).or_else(|_| tempfile::tempfile()).with_context(cannot_write)?;
+    let mut start = 0;
+    loop {
+        let part = store.read_backup(key, Some(start..start + RANGE_BYTES)).await;
+        let Some(part) = part.map_err(|error| Stop::unknown(error.to_string()))? else { return Ok(None) };
+        file.write_all(&part).with_context(cannot_write)?;
+        if (part.len() as u64) < RANGE_BYTES {
+            return file.rewind().map(|()| Some(file)).with_context(cannot_write);
+        }
+        start += RANGE_BYTES;
+    }
 }
 
 /// Opens the store in which a queen keeps its backups.

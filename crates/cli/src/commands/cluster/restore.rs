@@ -95,7 +95,8 @@ impl Restore {
                  Replace `join` with the same `initial_members` on every queen, or start this one empty and add it",
             ));
         }
-        let (source, (Verified { header, .. }, state)) = backup_source::load(&self.file, &options, console).await?;
+        let (source, (Verified { header, .. }, state)) =
+            backup_source::load(&self.file, &options, &config.data_dir, console).await?;
         self.fences.check_clock(header.taken_at)?;
         let dir = DataDir::lock(&config.data_dir)?;
         if dir.has_data() && !self.force {

@@ -139,7 +139,8 @@ impl CredentialSource {
             let section = if profile == DEFAULT_PROFILE { profile.clone() } else { format!("profile {profile}") };
             let text = read_text(&path)?;
             check_supported(&text, &section, &path)?;
-            if parse(&text, &section).is_some() && credentials.as_ref().is_none_or(|path| read(path, &profile).is_err()) {
+            if parse(&text, &section).is_some() && credentials.as_ref().is_none_or(|path| read(path, &profile).is_err())
+            {
                 return Ok(Some(Self::File { path, profile: section }));
             }
         }

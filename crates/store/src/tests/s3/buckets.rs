@@ -1,6 +1,9 @@
 //! Tests the S3 client against the errors, limits and settings of real buckets.
 
+use futures_util::StreamExt as _;
+
 use super::*;
+use crate::tests::backups::{ID, parts};
 
 type Answer = Option<(&'static str, String)>;
 
@@ -89,6 +92,37 @@ async fn a_large_object_repeats_only_the_part_that_failed_and_is_abandoned_if_on
             (result.is_err(), parts, last),
             (is_refused, [1, 2, 1], Some(if is_refused { "DELETE" } else { "POST" }))
         );
+    }
+}
+
+#[tokio::test]
+async fn a_backup_is_produced_only_a_few_parts_ahead_of_the_server() {
+    let (produced, mut stored) = (AtomicU64::new(0), 0);
+    let answer = |_, head: &str| {
+        assert!(produced.load(Relaxed) <= stored + 4, "{produced:?} parts after {stored} were stored");
+        stored += u64::from(head.contains("partNumber"));
+        Some(ok("<R><UploadId>u</UploadId><ETag>1</ETag></R>"))
+    };
+    let counted = parts(&["part"; 20]).inspect(|_| _ = produced.fetch_add(1, Relaxed)).boxed();
+    let (written, _) = exchange(|_| {}, answer, async |store| store.put_backup_parts(ID, counted).await).await;
+    assert_eq!((written.map(|parts| parts.len()), stored), (Ok(20), 20));
+}
+
+#[tokio::test]
+async fn a_backup_in_parts_gets_checksums_or_is_written_whole_if_the_server_requires_that() {
+    let lacks_checksum: fn(&str) -> bool = |head| head.contains("partNumber") && !head.contains("checksum-sha256: ");
+    let is_multipart: fn(&str) -> bool = |head| head.contains("?uploads");
+    for (is_refused, expected, last_has) in [
+        (lacks_checksum, "POST PUT DELETE POST PUT PUT POST", "uploadId=u"),
+        (is_multipart, "POST POST PUT", "content-length: 4\r"),
+    ] {
+        let accepted = || ok("<R><UploadId>u</UploadId><ETag>1</ETag></R>");
+        let answer = |_, head: &str| Some(if is_refused(head) { error("400 Bad Request", "No") } else { accepted() });
+        let write = async |store: &Store| store.put_backup_parts(ID, parts(&["ab", "cd"])).await.map(drop);
+        let (result, heads) = exchange(|_| {}, answer, write).await;
+        let methods: Vec<_> = heads.iter().filter_map(|head| head.split(' ').next()).collect();
+        assert_eq!((result, methods.join(" ").as_str()), (Ok(()), expected));
+        assert!(heads.last().is_some_and(|head| head.contains(last_has)), "{heads:?}");
     }
 }
 

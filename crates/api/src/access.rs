@@ -88,6 +88,9 @@ impl Operation {
             | Self::MoveMember
             | Self::Backup
             | Self::ReadBackup
+            | Self::CheckBackupFiles
+            | Self::PreviewRelease
+            | Self::ReleaseFiles
             | Self::TransferLeadership
             | Self::UpgradeCluster
             | Self::RemoveForager

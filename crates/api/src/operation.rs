@@ -227,4 +227,10 @@ operations! {
     RerunSchedule: POST "/v1/schedules/{id}/rerun",
     /// Says what the cluster would lose by adopting the leader's store.
     PreviewAdoption: GET "/v1/store/adopt",
+    /// Counts the objects of removed graphs that stay in the store only for automatic backups.
+    PreviewRelease: GET "/v1/store/held",
+    /// Deletes the objects of removed graphs although automatic backups need them; it writes nothing to the store.
+    ReleaseFiles: POST "/v1/store/held/release",
+    /// Looks in the store for outputs that the automatic backup with this index refers to; it changes nothing.
+    CheckBackupFiles: POST "/v1/cluster/backups/{id}/check",
 }

@@ -21,8 +21,8 @@ impl Operation {
     ///
     /// True for every write, with these exceptions. Injecting and healing drill faults affect only one queen, must work
     /// without a quorum, and are deduplicated by their fault number. Storing and keeping a bundle must postpone its
-    /// expiry each time, and are deduplicated by its digest. A scrub changes no state, and nothing undoes the acceptance
-    /// of a cluster.
+    /// expiry each time, and are deduplicated by its digest. A scrub and the check of a backup change no state. Nothing
+    /// undoes the acceptance of a cluster, or the release of the files of the graphs that a request names.
     pub fn takes_request_key(self) -> bool {
         self.method() != Method::GET
             && !matches!(
@@ -31,6 +31,8 @@ impl Operation {
                     | Self::HealFault
                     | Self::Scrub
                     | Self::AcceptCluster
+                    | Self::CheckBackupFiles
+                    | Self::ReleaseFiles
                     | Self::PutBundle
                     | Self::KeepBundle
             )

@@ -1,5 +1,6 @@
 //! Request bodies and query strings. Queens reject unknown fields, so that a misspelling is an error.
 
+mod backup;
 mod flow;
 mod retry;
 
@@ -10,6 +11,7 @@ use serde::{Deserialize, Serialize};
 use crate::views::{DrillResultView, JsonText};
 use crate::{DrillState, FaultKind, TokenRole, Verdict};
 
+pub use backup::*;
 pub use flow::*;
 pub use retry::*;
 

@@ -1,9 +1,10 @@
-//! Lists backups, and downloads them without holding them in memory.
+//! Requests about backups and their files. A download is never held in memory.
 
 use std::time::Duration;
 
-use antfarm_api::views::Backups;
-use antfarm_api::{Operation, Problem, ProblemType};
+use antfarm_api::requests::{CheckFilesRequest, ReleaseRequest};
+use antfarm_api::views::{Backups, CheckedFiles, HeldFiles};
+use antfarm_api::{Operation, Problem, ProblemType, view};
 use bytes::Bytes;
 use http_body_util::BodyExt;
 use hyper::StatusCode;
@@ -12,7 +13,7 @@ use tokio::time::{Instant, sleep, timeout};
 
 use crate::address::path;
 use crate::answer::read_problem;
-use crate::client::Client;
+use crate::client::{Client, JSON, encode};
 use crate::error::ClientError;
 use crate::files::FileStream;
 use crate::search::ROUND_PAUSE;
@@ -38,6 +39,33 @@ impl Client {
     /// Downloads the automatic backup with this index, compressed with gzip.
     pub async fn read_backup(&self, index: u64) -> Result<FileStream, ClientError> {
         self.open(&Ask::read(path(Operation::ReadBackup, &[&index.to_string()]))).await
+    }
+
+    /// Looks in the store for outputs that the automatic backup with this index refers to.
+    pub async fn check_backup_files(
+        &self,
+        index: u64,
+        request: &CheckFilesRequest,
+    ) -> Result<CheckedFiles, ClientError> {
+        let ask = Ask::post(path(Operation::CheckBackupFiles, &[&index.to_string()]), encode(request), JSON);
+        self.open(&ask).await.map_err(ClientError::or_unknown_route)?.json().await
+    }
+
+    /// Counts the objects of removed graphs that stay in the store only for automatic backups.
+    pub async fn held_files(&self) -> Result<HeldFiles, ClientError> {
+        self.open(&Ask::read(Operation::PreviewRelease.path()))
+            .await
+            .map_err(ClientError::or_unknown_route)?
+            .json()
+            .await
+    }
+
+    /// Deletes the objects of graphs that [`held_files`](Self::held_files) has listed. The backups stay, without these
+    /// files. The call is safe to repeat, and returns what its last try deleted.
+    pub async fn release_files(&self, graphs: &[u64]) -> Result<HeldFiles, ClientError> {
+        let request = view!(ReleaseRequest { graphs: graphs.to_vec() });
+        let ask = Ask::post(Operation::ReleaseFiles.path(), encode(&request), JSON);
+        self.open(&ask).await.map_err(ClientError::or_unknown_route)?.json().await
     }
 
     /// Starts a backup that holds every write acknowledged so far. With `stale`, the first queen that responds sends its

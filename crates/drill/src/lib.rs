@@ -37,6 +37,8 @@ use clap::{Args, Subcommand, ValueEnum};
 use serde_json::json;
 
 pub use ledger::{Ledger, Restart};
+#[doc(hidden)]
+pub use restore::OutputSample;
 pub use sightings::{Sighting, Sightings};
 pub use writer::Writer;
 

@@ -1,7 +1,8 @@
-//! The drill `restore`: loads the newest automatic backup into a temporary queen, and times its first write.
+//! The drill `restore`: loads the newest automatic backup into a temporary queen, times its first write, and looks for
+//! the backup's files.
 //!
 //! That queen has another cluster name and CA, no forager and no store. It can therefore run none of the users' work,
-//! and change none of their objects.
+//! and change none of their objects. The live cluster's leader looks in the store instead.
 
 use std::fs::{File, Permissions};
 use std::io::Write as _;
@@ -10,11 +11,13 @@ use std::path::Path;
 use std::time::Duration;
 
 use antfarm_cli_support::local_cluster::layout::Layout;
-use antfarm_client::views::Backup;
+use antfarm_client::api::ProblemType;
+use antfarm_client::api::requests::CheckFilesRequest;
+use antfarm_client::views::{Backup, CheckedFiles};
 use antfarm_model::Span;
 use antfarm_report::{format_ms, millis};
 use anyhow::{Context, bail, ensure};
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use serde_json::json;
 use tokio::process::Command;
 use tokio::time::sleep;
@@ -29,12 +32,39 @@ const BACKUP_TIMEOUT: Duration = Duration::from_secs(5);
 
 const RETRY_PAUSE: Duration = Duration::from_millis(250);
 
+/// The most missing outputs that a violation names.
+const MAX_NAMED: usize = 5;
+
+/// The outputs of a backup that `antfarm cluster restore --sample-outputs` has chosen.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct OutputSample {
+    /// The number of instances with outputs in the backup.
+    pub total: usize,
+    /// Some or all of them.
+    pub request: CheckFilesRequest,
+}
+
+#[derive(Deserialize)]
+struct RestoreResult {
+    sample: OutputSample,
+}
+
 /// The measurements of one restore.
 #[derive(Debug, Clone, Serialize)]
 pub(crate) struct Restored {
     backup: Backup,
     /// From the start of the download until the temporary queen acknowledged a write.
     first_write_ms: f64,
+    files: Files,
+}
+
+/// What the store has of the backup's outputs, counted in instances.
+#[derive(Debug, Clone, Serialize)]
+struct Files {
+    total: usize,
+    checked: usize,
+    #[serde(flatten)]
+    absent: CheckedFiles,
 }
 
 /// Runs one trial. A missing or unusable backup is a violation; the error is the reason for stopping the whole run.
@@ -47,7 +77,12 @@ pub(crate) async fn trial(session: &Session<'_>, number: u32) -> anyhow::Result<
     };
     (outcome.time.end, outcome.complete) = (now(), true);
     match restored {
-        Ok(restored) => (outcome.evidence, outcome.restored) = (restored.evidence(), Some(restored)),
+        Ok(restored) => {
+            if let Some(loss) = restored.loss() {
+                outcome.violate(ViolationKind::RestoreFailed, loss);
+            }
+            (outcome.evidence, outcome.restored) = (restored.evidence(), Some(restored));
+        }
         Err(error) => {
             outcome.evidence = format!("{error:#}");
             outcome.violate(ViolationKind::RestoreFailed, outcome.evidence.clone());
@@ -75,7 +110,8 @@ async fn restore(session: &Session<'_>) -> anyhow::Result<Restored> {
     let spec = layout.write_queens(&session.env)?.remove(0);
     let mut command = Command::new(std::env::current_exe()?);
     // This queen's fences reach nobody, so `--fence-above` skips the check of this host's clock.
-    command.args(["cluster", "restore", "--fence-above", "0", "--config"]).args([&spec.config, &file]);
+    command.args(["cluster", "restore", "--json", "--sample-outputs", "--fence-above", "0", "--config"]);
+    command.args([&spec.config, &file]);
     let output =
         command.process_group(0).kill_on_drop(true).output().await.context("cannot run `antfarm cluster restore`")?;
     let cause = String::from_utf8_lossy(&output.stderr);
@@ -93,7 +129,25 @@ async fn restore(session: &Session<'_>) -> anyhow::Result<Restored> {
         status = queen.wait() => bail!("the restored queen exited ({status}):{}", spec.last_lines()),
     };
     queen.stop(std::future::ready(())).await;
-    Ok(Restored { backup, first_write_ms: millis(written?) })
+    let first_write_ms = millis(written?);
+    let RestoreResult { sample } =
+        serde_json::from_slice(&output.stdout).context("cannot read the restore's result")?;
+    let files = check_files(session, &backup, sample).await.context("cannot look for the backup's files")?;
+    Ok(Restored { backup, first_write_ms, files })
+}
+
+async fn check_files(session: &Session<'_>, backup: &Backup, sample: OutputSample) -> anyhow::Result<Files> {
+    let unchecked = Files { total: sample.total, checked: 0, absent: CheckedFiles::default() };
+    if sample.total == 0 {
+        return Ok(unchecked);
+    }
+    match session.queens.client.check_backup_files(backup.index, &sample.request).await {
+        Err(error) if error.is_problem(ProblemType::FeatureLevelTooLow) => {
+            session.console.notice("warning: the queens are too old to look for the backup's files");
+            Ok(unchecked)
+        }
+        absent => Ok(Files { checked: sample.request.outputs.len(), absent: absent?, ..unchecked }),
+    }
 }
 
 /// Saves the cluster's newest backup. The leader reads it from the store, so this host needs no credentials.
@@ -127,6 +181,20 @@ impl Restored {
             Some(ms) => Span::from_secs(ms / 1_000).to_string(),
             None => "unknown".to_owned(),
         };
-        format!("backup age {age}, first write after {}; restored {}", format_ms(self.first_write_ms), self.backup.url)
+        let (Files { total, checked, absent }, time) = (&self.files, format_ms(self.first_write_ms));
+        let files = match (absent.missing.len(), absent.removed) {
+            _ if *total == 0 => "no outputs".to_owned(),
+            (missing, removed) => {
+                format!("{checked} of {total} outputs checked, {missing} missing, {removed} removed since")
+            }
+        };
+        format!("backup age {age}, first write after {time}; {files}; restored {}", self.backup.url)
+    }
+
+    fn loss(&self) -> Option<String> {
+        let missing = &self.files.absent.missing;
+        let more = if missing.len() > MAX_NAMED { ", …" } else { "" };
+        let named = missing[..missing.len().min(MAX_NAMED)].join(", ");
+        (!missing.is_empty()).then(|| format!("the store lacks outputs that {} needs: {named}{more}", self.backup.url))
     }
 }

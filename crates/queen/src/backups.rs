@@ -1,8 +1,10 @@
 //! When the next automatic backup is due, and the list of those in a store. The leader's task takes them.
 
+use std::collections::BTreeSet;
+
 use antfarm_api::view;
 use antfarm_api::views::Backup;
-use antfarm_model::{Span, WallTime};
+use antfarm_model::{GraphNo, Span, WallTime};
 use antfarm_scheduler::State;
 use antfarm_store::{Store, StoreError};
 use futures_util::future::BoxFuture;
@@ -26,6 +28,11 @@ pub(crate) fn is_due(state: &State, every: Span, now: WallTime) -> bool {
 /// The age of the newest verified backup.
 pub(crate) fn newest_age(state: &State, now: WallTime) -> Option<Span> {
     state.backups().kept.last().map(|newest| Span(now.0.saturating_sub(newest.taken_at.0)))
+}
+
+/// The removed graphs whose objects the sweeper leaves for backups.
+pub(crate) fn held_graphs(state: &State) -> BTreeSet<GraphNo> {
+    state.backups().pinned().filter(|graph| state.is_graph_gone(*graph)).collect()
 }
 
 /// Lists the verified backups in a store, newest first within each cluster. The cluster with the newest comes first.

@@ -65,3 +65,29 @@ impl Backup {
         self.foragers == Some(0) && served().count() > 0 && served().all(|other| other.cluster_uid != self.cluster_uid)
     }
 }
+
+/// The objects of removed graphs that stay in the store for automatic backups, or those that a release has deleted.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[non_exhaustive]
+pub struct HeldFiles {
+    /// The numbers of the graphs, in order.
+    pub graphs: Vec<u64>,
+    /// The number of their objects.
+    pub objects: u64,
+    /// Their total size.
+    pub bytes: u64,
+    /// When the newest backup that needs any of them began, in RFC 3339. Later backups need none.
+    pub needed_until: Option<String>,
+}
+
+/// Which of the outputs that a backup refers to the store lacks.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[non_exhaustive]
+pub struct CheckedFiles {
+    /// The names of the outputs that are absent or incomplete, although the backup or the cluster keeps them.
+    pub missing: Vec<String>,
+    /// The number of other absent outputs. The cluster has removed or retried their graphs since the backup.
+    pub removed: u64,
+}

@@ -71,6 +71,10 @@ pub struct Graph {
     /// Whether the graph was read from the archive, where it cannot change and has no files; omitted if false.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub archived: bool,
+    /// Whether an automatic backup keeps the graph's objects in the store, even after its removal; omitted if false. Only
+    /// in the response to a read of this graph.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub held_by_backup: bool,
     /// The graph's sub-graphs, tolerated failures, approvals and clean-up; omitted if empty. In the list of current
     /// graphs, it has only `tolerated`, `failed_parents` and `approvals`.
     #[serde(default, skip_serializing_if = "is_default")]

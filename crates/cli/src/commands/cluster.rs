@@ -10,9 +10,11 @@ mod members;
 mod offline;
 mod readdress;
 mod recover;
+mod release_files;
 mod replay;
 pub(crate) mod restore;
 mod review;
+mod sample;
 
 use std::time::Duration;
 
@@ -76,6 +78,7 @@ enum Command {
     Accept,
     Backup(backup::Backup),
     Backups(backups::Backups),
+    ReleaseFiles(release_files::ReleaseFiles),
     #[command(flatten)]
     Offline(Offline),
     Review(review::Review),
@@ -132,6 +135,7 @@ impl Cluster {
         connection::with(global, async |client| match &self.command {
             Command::Init(_) | Command::Backups(_) | Command::Offline(_) => unreachable!("it needs no connection"),
             Command::Backup(backup) => backup.run(&client, console).await,
+            Command::ReleaseFiles(release) => release.run(&client, console).await,
             Command::Review(review) => review.run(&client, console).await,
             Command::Decide(decide) => decide.run(&client, console).await,
             Command::Move(moved) => moved.run(&client, console).await,

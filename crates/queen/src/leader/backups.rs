@@ -23,7 +23,7 @@ use tokio::time::{sleep, timeout};
 
 use super::clock::Clock;
 use super::context::Context;
-use crate::backups::is_due;
+use crate::backups::{held_graphs, is_due};
 use crate::proposal_queue::ProposeFailure;
 use crate::shared::Shared;
 use crate::store::SharedReports;
@@ -123,7 +123,7 @@ async fn run(Context { shared, clock, .. }: Context, store: Store, reports: &Sha
         let had_foragers = shared.replica.read(has_foragers);
         // Also delete after a failure: the store may be full of failed backups.
         let error = task.bring_up_to_date(every).await.and(task.prune().await).err();
-        reports.lock().backup_error = error.as_ref().map(ToString::to_string);
+        reports.lock().backup_error = error.as_ref().map(|error| task.with_remedy(error));
         if let Some(error) = error {
             tracing::warn!(%error, "cannot take or delete a backup; retrying");
             shared.metrics.backup_failed();
@@ -313,6 +313,17 @@ impl Task {
         let _ = timeout(MARKER_TIMEOUT, until(&self.shared, State::store_marker)).await; // the check names the cause
         let marker = self.shared.verify_store().await;
         marker.map(drop).ok_or_else(|| Failure::OtherStore { detail: self.shared.store.status().1 })
+    }
+
+    /// Only a new backup displaces an old one, so a full store would otherwise keep the files of removed graphs forever.
+    fn with_remedy(&self, error: &Failure) -> String {
+        if matches!(error, Failure::Store(_)) && !self.shared.replica.read(held_graphs).is_empty() {
+            return format!(
+                "{error}. If the store is full, see `antfarm cluster release-files`: backups can hold the files of removed \
+                 graphs"
+            );
+        }
+        error.to_string()
     }
 
     async fn propose(&self, command: BackupCommand) -> Result<(), Failure> {

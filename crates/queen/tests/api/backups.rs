@@ -5,7 +5,8 @@ use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
-use antfarm_api::AlarmName;
+use antfarm_api::requests::{BackupOutputs, CheckFilesRequest};
+use antfarm_api::{AlarmName, ProblemType, view};
 use antfarm_model::{FeatureLevel, GraphNo, LogIndex, Name, Namespace, ObjectKey};
 use antfarm_protocol::Accept;
 use antfarm_replication::backup;
@@ -131,12 +132,22 @@ async fn the_first_backup_of_a_new_cluster_counts_a_forager_that_joins_later() {
     assert_eq!(wait_for(async || index_with(1).await).await, first);
 }
 
-/// Acknowledges a backup, but stores only its first half.
-struct Truncating(MemoryBackend);
+/// A store whose writes go wrong.
+struct Faulty(MemoryBackend, Fault);
 
-impl Backend for Truncating {
+enum Fault {
+    /// Acknowledges a backup, but stores only its first half.
+    Truncates,
+    IsFull,
+}
+
+impl Backend for Faulty {
     fn put<'a>(&'a self, key: &'a str, bytes: Bytes) -> BoxFuture<'a, Result<(), BackendError>> {
-        self.0.put(key, if key.contains(".backup") { bytes.slice(..bytes.len() / 2) } else { bytes })
+        match self.1 {
+            Fault::Truncates if key.contains(".backup") => self.0.put(key, bytes.slice(..bytes.len() / 2)),
+            Fault::Truncates => self.0.put(key, bytes),
+            Fault::IsFull => Box::pin(async { Err(BackendError::new("no space left on device")) }),
+        }
     }
 
     fn get<'a>(
@@ -162,7 +173,7 @@ async fn backups_that_the_store_damages_displace_nothing_and_raise_a_warning() {
     let backend = MemoryBackend::default();
     let mut cluster = start(1, &backend, "1").await;
     let good = next_backup(&cluster, &backend).await;
-    cluster.options(1).set_store_backend(Some(Arc::new(Truncating(backend.clone()))));
+    cluster.options(1).set_store_backend(Some(Arc::new(Faulty(backend.clone(), Fault::Truncates))));
     cluster.restart_with(1, |_| {}).await;
     sleep(5 * EVERY).await;
     let alarm = wait_until_raised(&cluster, 1, AlarmName::BackupOverdue, None).await;
@@ -174,6 +185,99 @@ async fn backups_that_the_store_damages_displace_nothing_and_raise_a_warning() {
     cluster.options(1).set_store_backend(Some(Arc::new(backend.clone())));
     cluster.restart_with(1, |_| {}).await;
     wait_for(async || (!verified(&cluster, &backend).await.contains(&good)).then_some(())).await;
+}
+
+async fn fill_the_store(cluster: &mut Cluster, backend: &MemoryBackend) {
+    cluster.options(1).set_store_backend(Some(Arc::new(Faulty(backend.clone(), Fault::IsFull))));
+    cluster.restart_with(1, |_| {}).await;
+}
+
+/// Leaves the graphs `a` and `b` open, each with the outputs of one node. Returns those as a backup would have them.
+async fn two_open_graphs(cluster: &Cluster, backend: &MemoryBackend) -> Vec<BackupOutputs> {
+    let (mut producer, mut outputs) = (Producer::connect(cluster, backend).await, Vec::new());
+    for name in ["a", "b"] {
+        let nodes =
+            serde_json::json!({"make": {"tool": "echo", "outputs": "out"}, "wait": {"approval": {"prompt": "Go on?"}}});
+        let graph = serde_json::json!({"id": name, "nodes": nodes});
+        cluster.client().submit_graph(graph.to_string(), "application/json").await.expect("it is valid");
+        let attempt = producer.assignments(1).await[0];
+        producer.succeed(cluster, attempt, one_file).await;
+        outputs.push(view!(BackupOutputs {
+            name: name.to_owned(),
+            open: true,
+            namespace: producer.marker.namespace.to_string(),
+            graph: attempt.graph.0,
+            node: attempt.node.0,
+            fence: attempt.fence.0,
+            bytes: 4,
+        }));
+    }
+    outputs
+}
+
+async fn remove(cluster: &Cluster, graph: &str) {
+    cluster.client().cancel_graph(graph, None).await.expect("it exists");
+    cluster.client().delete_graph(graph).await.expect("it has finished");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_full_store_names_the_files_that_backups_hold_and_a_release_deletes_only_the_previewed_ones() {
+    let backend = MemoryBackend::default();
+    let mut cluster = start(1, &backend, "3").await;
+    let outputs = two_open_graphs(&cluster, &backend).await;
+    next_backup(&cluster, &backend).await;
+    fill_the_store(&mut cluster, &backend).await;
+    let (client, kept) = (cluster.client(), verified(&cluster, &backend).await);
+    assert!(client.show_graph("a").await.expect("it exists").held_by_backup);
+    remove(&cluster, "a").await;
+    sleep(5 * EVERY).await;
+    let alarm = wait_until_raised(&cluster, 1, AlarmName::BackupOverdue, None).await;
+    assert!(alarm.message.contains("no space") && alarm.message.contains("cluster release-files"), "{alarm:?}");
+
+    let held = client.held_files().await.expect("the store is readable");
+    assert_eq!((&held.graphs[..], held.objects, count(&backend, "/files/")), (&[outputs[0].graph][..], 2, 4));
+    assert_eq!(held.needed_until, client.list_backups().await.expect("a list").backups[0].taken_at);
+    let refused = client.release_files(&[outputs[0].graph, outputs[1].graph]).await.expect_err("b is open");
+    assert!(refused.is_problem(ProblemType::Conflict) && count(&backend, "/files/") == 4, "{refused}");
+
+    remove(&cluster, "b").await;
+    assert_eq!(client.release_files(&held.graphs).await.expect("deletions work"), held);
+    assert_eq!(client.release_files(&held.graphs).await.expect("it can be repeated").objects, 0);
+    assert_eq!(client.held_files().await.expect("the store is readable").graphs, [outputs[1].graph]);
+    assert_eq!((count(&backend, "/files/"), verified(&cluster, &backend).await), (2, kept));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_lower_number_of_kept_backups_frees_a_full_store() {
+    let backend = MemoryBackend::default();
+    let mut cluster = start(1, &backend, "3").await;
+    wait_for(async || (verified(&cluster, &backend).await.len() == 3).then_some(())).await;
+    let newest = verified(&cluster, &backend).await[2];
+    cluster.options(1).backup_keep = Some(1);
+    fill_the_store(&mut cluster, &backend).await;
+    wait_for(async || (verified(&cluster, &backend).await == [newest]).then_some(())).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn absent_outputs_are_missing_only_while_the_backup_or_the_cluster_keeps_them() {
+    let backend = MemoryBackend::default();
+    let cluster = start(1, &backend, "3").await;
+    let mut outputs = two_open_graphs(&cluster, &backend).await;
+    let (client, index) = (cluster.client(), next_backup(&cluster, &backend).await.index.0);
+    let check = async |index, outputs: &[BackupOutputs]| {
+        let checked = client.check_backup_files(index, &view!(CheckFilesRequest { outputs: outputs.to_vec() })).await;
+        checked.map(|checked| (checked.missing.concat(), checked.removed)).map_err(|error| error.exit_code())
+    };
+    assert_eq!(check(index, &outputs).await, Ok((String::new(), 0)));
+
+    remove(&cluster, "a").await;
+    let blocks: Vec<_> = backend.keys().into_iter().filter(|key| key.ends_with("/0")).collect();
+    backend.delete(&blocks).await.expect("it is available");
+    assert_eq!(check(index, &outputs).await, Ok(("ab".to_owned(), 0)));
+    assert_eq!(check(0, &outputs).await, Ok(("b".to_owned(), 1)), "that backup is not kept");
+    (outputs[0].open, outputs[1].open) = (false, false);
+    assert_eq!(check(index, &outputs).await, Ok(("b".to_owned(), 1)));
+    assert_eq!(check(index, &vec![outputs[0].clone(); 1_001]).await, Err(4));
 }
 
 #[tokio::test(start_paused = true)]

@@ -695,6 +695,7 @@ class Graph(TypedDict):
     digest: str
     finished_at: NotRequired[str | None]
     flow: NotRequired[GraphFlow]
+    held_by_backup: NotRequired[bool]
     id: str
     masked_results: NotRequired[MaskedResults | None]
     max_parallel: NotRequired[int | None]

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
+use antfarm_drill::OutputSample;
 use antfarm_env::{Env, SystemEnvironment};
 use antfarm_model::{MemberId, Span, WallTime};
 use antfarm_queen::QueenConfig;
@@ -13,8 +14,8 @@ use antfarm_scheduler::{RestorePlan, State};
 use clap::Args;
 use serde::Serialize;
 
-use super::backup_source;
 use super::offline::{self, Summary};
+use super::{backup_source, sample};
 use crate::console::Console;
 use crate::daemon::data_dir::DataDir;
 use crate::exit::{Exit, Stop};
@@ -42,6 +43,9 @@ pub(super) struct Restore {
     /// Replace existing data, which is kept in `replaced-N` in the data directory
     #[arg(long)]
     force: bool,
+    /// Add a sample of the backup's outputs to --json, for the restore drill
+    #[arg(long, hide = true)]
+    sample_outputs: bool,
     #[command(flatten)]
     fences: Fences,
 }
@@ -69,6 +73,8 @@ pub(super) struct Restored {
     /// The path or URL of the backup; absent after a recovery.
     #[serde(skip_serializing_if = "Option::is_none")]
     backup: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    sample: Option<OutputSample>,
     cluster_id: String,
     member: MemberId,
     voters: Vec<MemberId>,
@@ -106,9 +112,10 @@ impl Restore {
                 dir.path().display()
             )));
         }
+        let sample = self.sample_outputs.then(|| sample::of(&state));
         let restored =
             Restored::write(&dir, state, &config, offline::configured_members(&config), &self.fences).await?;
-        let restored = Restored { backup: Some(source), ..restored };
+        let restored = Restored { backup: Some(source), sample, ..restored };
         console.result(&restored, || restored.render())?;
         if header.cluster != config.cluster_id {
             console.info(&format!(
@@ -188,6 +195,7 @@ impl Restored {
         let graphs = state.graphs_from(antfarm_model::GraphNo(0));
         Ok(Self {
             backup: None,
+            sample: None,
             cluster_id: cluster.name.to_string(),
             member: cluster.member,
             voters: cluster.voters.into_keys().collect(),

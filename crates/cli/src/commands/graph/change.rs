@@ -42,6 +42,7 @@ pub(super) struct Pause {
 /// Delete finished graphs with their results, outputs and stored logs
 ///
 /// The id of a deleted graph stays reserved for a while, so that a late retry of its submission does not run it again.
+/// If the graph is open in a kept automatic backup, its files stay as long as that backup.
 #[derive(Debug, Args)]
 #[command(after_long_help = include_str!("../../help/graph-delete.txt"))]
 pub(super) struct Delete {
@@ -80,12 +81,24 @@ impl Pause {
 
 impl Delete {
     pub(super) async fn run(&self, client: &Client, console: &Console) -> anyhow::Result<Exit> {
+        let mut held = Vec::new();
         for id in &self.ids {
+            match client.show_graph(id).await {
+                Ok(graph) => held.extend(graph.held_by_backup.then_some(id)),
+                Err(ClientError::Refused(_)) => {} // the deletion has its own reasons
+                Err(error) => return Err(error.into()),
+            }
             client.delete_graph(id).await?;
         }
-        console.result(&json!({"deleted": self.ids}), || {
-            table::lines(self.ids.iter().map(|id| format!("{id} removed")))
-        })?;
+        let mut result = json!({"deleted": self.ids});
+        if !held.is_empty() {
+            result["held_by_backup"] = json!(held);
+        }
+        let note = |id| if held.contains(&id) { "; its files stay until no automatic backup needs them" } else { "" };
+        console.result(&result, || table::lines(self.ids.iter().map(|id| format!("{id} removed{}", note(id)))))?;
+        if !held.is_empty() {
+            console.hint("to free their space now: antfarm cluster release-files");
+        }
         Ok(Exit::Done)
     }
 }

@@ -100,6 +100,7 @@ pub(crate) async fn show(
     let (at, number, archived) = (snapshot.at, snapshot.graph.no, snapshot.archived.as_deref());
     let submitted_by = api.read_source(archived, |state| state.submitter(number).map(ToString::to_string));
     let schedule = api.scheduled_as(&snapshot.graph).filter(|_| archived.is_none());
+    let held_by_backup = archived.is_none() && api.shared.replica.read(|state| state.backups().pins(number));
     let build = move |it: &GraphSnapshot| {
         let (mut view, shape) = (it.graph_view(), it.graph.shape());
         view.schedule = schedule;
@@ -111,6 +112,7 @@ pub(crate) async fn show(
         view.masked_results = it.masked_results();
         view.bundle = shape.bundle().map(|digest| digest.to_string());
         view.archived = it.archived.is_some();
+        view.held_by_backup = held_by_backup;
         view.flow = it.graph_flow();
         view.flow.without_attempt = it.failed_with(&view.troubles, |one| one.attempts == 0);
         view.flow.out_of_memory = it.failed_with(&view.troubles, Instance::failed_at_memory_limit);

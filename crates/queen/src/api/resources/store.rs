@@ -1,6 +1,7 @@
 //! The route that shows the object store's status.
 
 pub(crate) mod adopt;
+pub(crate) mod backup_files;
 pub(crate) mod prune;
 pub(crate) mod requirements;
 

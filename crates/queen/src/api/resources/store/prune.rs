@@ -122,7 +122,7 @@ struct Survey {
 
 impl Api {
     /// Like `own_store`, after a linearizable read and a check that the store is the cluster's.
-    async fn verified_store(&self) -> Result<(&Store, Namespace), Problem> {
+    pub(super) async fn verified_store(&self) -> Result<(&Store, Namespace), Problem> {
         // The route's own check is skipped for a stale read.
         self.shared.replica.read_index().await.map_err(|_| Problem::no_leader())?;
         let (store, own) = self.own_store().await?;

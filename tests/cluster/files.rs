@@ -14,6 +14,7 @@ mod logs;
 mod lost_forager;
 mod machine;
 mod map_reduce;
+mod request_metrics;
 mod restore;
 mod revisions;
 mod s3_server;

@@ -12,6 +12,7 @@ mod bundles;
 mod directories;
 mod download;
 mod leader;
+mod request_counts;
 mod store_check;
 mod transfer;
 mod upload;
@@ -37,6 +38,7 @@ pub(crate) use download::DownloadFailure;
 use download::Target;
 use leader::Leader;
 pub(crate) use leader::Request;
+use request_counts::RequestCounts;
 use store_check::StoreCheck;
 pub(crate) use transfer::Transfer;
 pub(crate) use upload::{Purpose, WantedOutputs};
@@ -72,6 +74,7 @@ struct Context {
     bundles: Bundles,
     cache: Cache,
     store: StoreCheck,
+    requests: RequestCounts,
 }
 
 /// Opens the configured object store, without sending a request.
@@ -97,12 +100,14 @@ impl Files {
         let directories =
             directories.map_err(|source| StartError::System { what: "listing the private directories", source })?;
         let cache = Cache::new(root.join("cache"), options.cache.max_bytes.0, options.cache.max_files, env.clone());
+        let requests = RequestCounts::default();
         let context = Context {
             env: env.clone(),
             leader: Leader::new(events.clone()),
             bundles: Bundles::default(),
             cache,
-            store: StoreCheck::start(env, store, events.clone()),
+            store: StoreCheck::start(env, store.map(|store| requests.observe(store)), events.clone()),
+            requests,
             events,
         };
         Ok(Self { context: Arc::new(context), directories, archives })
@@ -110,6 +115,10 @@ impl Files {
 
     pub(crate) fn store(&self) -> Option<&Store> {
         self.context.store.store()
+    }
+
+    pub(crate) fn store_requests(&self) -> &RequestCounts {
+        &self.context.requests
     }
 
     /// Checks from now on that the store has this marker.

@@ -16,6 +16,7 @@ use crate::json_text::JsonText;
 use crate::log_bytes::LogBytes;
 use crate::resources::{AttemptUsages, ForagerResources, TaskResources};
 use crate::session::Profile;
+use crate::store_requests::StoreRequests;
 use crate::workers::WorkerReport;
 
 /// A message that may be sent only in a session of at least its [protocol level](Self::since).
@@ -118,6 +119,10 @@ pub enum Extension {
     #[serde(rename = "forager.profile")]
     #[doc(hidden)]
     Profile(Box<Profile>),
+    /// A forager counts its requests to the object store.
+    #[serde(rename = "forager.store_requests")]
+    #[doc(hidden)]
+    StoreRequests(StoreRequests),
 }
 
 /// Attempts that a forager may accept only once they have a slot. The leader sends it before each of their assignments.
@@ -311,7 +316,7 @@ impl Extension {
             | Self::Usage(_)
             | Self::Workers(_)
             | Self::NeedsSlot(_) => ProtocolLevel::V3,
-            Self::Disk(_) | Self::Profile(_) => ProtocolLevel::V4,
+            Self::Disk(_) | Self::Profile(_) | Self::StoreRequests(_) => ProtocolLevel::V4,
         }
     }
 
@@ -379,6 +384,7 @@ impl Extension {
                 Self::NeedsSlot(parse_if(frame, |sent: &NeedsSlot| sent.attempts.len() <= NeedsSlot::MAX_ATTEMPTS)?)
             }
             "forager.disk" => Self::Disk(serde_json::from_slice(frame).ok()?),
+            "forager.store_requests" => Self::StoreRequests(serde_json::from_slice(frame).ok()?),
             "forager.profile" => Self::Profile(Box::new(parse_if(frame, |sent: &Profile| labels_fit(&sent.labels))?)),
             _ => return None,
         })

@@ -142,7 +142,7 @@ fn fuzzed_protocol_extensions_are_refused_or_round_trip() {
         .samples(crate::extension::tests::GOLDEN)
         .samples(crate::files::tests::examples())
         .samples(crate::resources::tests::GOLDEN)
-        .samples([crate::workers::tests::GOLDEN, crate::disk::tests::GOLDEN])
+        .samples([crate::workers::tests::GOLDEN, crate::disk::tests::GOLDEN, crate::store_requests::tests::GOLDEN])
         .tokens(TOKENS)
         .takes((GROWTH * size_of::<InputSource>()).div_ceil(source.len()))
         .dense(move |elements| array(r#"{"type":"task.inputs","sources":["#, source, "]}", elements))

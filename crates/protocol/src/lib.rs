@@ -27,6 +27,7 @@ mod resources;
 mod running_digest;
 #[doc(hidden)]
 pub mod session;
+mod store_requests;
 mod wire;
 mod workers;
 
@@ -63,4 +64,5 @@ pub use queen_message::{
 };
 pub use resources::{AttemptUsage, AttemptUsages, ForagerResources, TaskResources};
 pub use running_digest::{RunningDigest, splitmix64};
+pub use store_requests::{RequestTotals, StoreRequests};
 pub use workers::{WaitingAttempt, WorkerReport, WorkerWait};

@@ -5,6 +5,7 @@
 
 mod drills;
 mod files;
+mod forager_requests;
 mod gauges;
 mod page;
 pub(crate) mod ready_age;
@@ -25,6 +26,7 @@ use axum::http::StatusCode;
 use prometheus::core::Collector;
 use prometheus::{Histogram, HistogramOpts, HistogramVec, IntCounter, IntCounterVec, Opts, Registry};
 
+use forager_requests::ForagerRequests;
 use page::Page;
 
 use crate::convert::ToApi;
@@ -77,6 +79,7 @@ struct Counters {
     backup_failures: IntCounter,
     store_errors: IntCounterVec,
     store_requests: HistogramVec,
+    forager_requests: ForagerRequests,
     assign_latency: Histogram,
     commit_latency: Histogram,
     registry: Registry,
@@ -118,6 +121,7 @@ impl Default for Counters {
         Self {
             store_errors,
             store_requests,
+            forager_requests: ForagerRequests::new(&registry),
             leader_epoch: AtomicU64::new(NOT_LEADING.0),
             assigned: AtomicU64::new(0),
             leader_changes: counter("antfarm_leader_changes_total", "Times this queen became leader."),
@@ -248,6 +252,10 @@ impl Metrics {
     /// Counts the files that a result committed.
     pub(crate) fn outputs_committed(&self, bytes: u64) {
         self.0.output_bytes.inc_by(bytes);
+    }
+
+    pub(crate) fn forager_requests(&self) -> &ForagerRequests {
+        &self.0.forager_requests
     }
 
     /// Counts and times each try of the store's requests.

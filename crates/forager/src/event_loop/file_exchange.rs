@@ -28,6 +28,8 @@ pub(super) struct FileExchange {
     transfers_due_at: Option<Duration>,
     /// Whether the latest report that was sent listed any transfer.
     has_listed_transfers: bool,
+    /// The earliest time for the next report of requests to the store. It has no timer, since heartbeats wake the loop.
+    requests_due_at: Duration,
 }
 
 impl FileExchange {
@@ -85,6 +87,10 @@ impl FileExchange {
         if self.is_store_report_due {
             // Without a result yet, the first check asks for a report again.
             self.is_store_report_due = files.store_report().is_some_and(|report| !sessions.try_send_to_leader(report));
+        }
+        if self.requests_due_at <= now {
+            self.requests_due_at = now + REPORT_INTERVAL;
+            files.store_requests().report(|requests| sessions.try_send_to_leader(requests));
         }
         match self.transfers_due_at {
             Some(due_at) if due_at <= now => self.send_transfers(table, sessions, now),

@@ -7,7 +7,8 @@ use super::{Assignment, AttemptEnd, is_default};
 use crate::{
     Accept, BundleChunk, BundleRead, Cancel, ClusterLimits, ClusterStore, Confirmed, DiskReport, ForagerResources,
     ForagerStore, Goodbye, Heartbeat, HeartbeatAck, Hello, HistoryChunk, HistoryRead, InputsPage, InputsRead, Log,
-    LogBytes, LogRead, LogRequest, LongestLease, Prefetch, Recall, Refused, Transfers, Welcome, WorkerReport,
+    LogBytes, LogRead, LogRequest, LongestLease, Prefetch, Recall, Refused, StoreRequests, Transfers, Welcome,
+    WorkerReport,
 };
 
 /// Defines an enum whose variants each hold one message, with the conversion from each message.
@@ -67,6 +68,7 @@ messages! {
         Transfers(Transfers),
         Workers(WorkerReport),
         Disk(DiskReport),
+        StoreRequests(StoreRequests),
     }
 }
 

@@ -403,7 +403,7 @@ impl Task {
                 | ToQueen::Transfers(_),
                 None,
             )
-            | (ToQueen::ReadBundle(_) | ToQueen::Workers(_) | ToQueen::Disk(_), _) => {}
+            | (ToQueen::ReadBundle(_) | ToQueen::Workers(_) | ToQueen::Disk(_) | ToQueen::StoreRequests(_), _) => {}
         }
     }
 

@@ -165,6 +165,7 @@ async fn receive(
                 }
                 ToQueen::ReadBundle(read) => drop(bundle_reads.try_send(read)), // the forager repeats a dropped read
                 ToQueen::Workers(report) => sessions.presence.set_workers(id, report),
+                ToQueen::StoreRequests(requests) => shared.metrics.forager_requests().add(requests),
                 ToQueen::Disk(report) => sessions.presence.set_disk(id, report),
                 ToQueen::Profile(_)
                 | ToQueen::LongestLease(_)

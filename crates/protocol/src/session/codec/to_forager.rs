@@ -298,6 +298,7 @@ impl ForagerDecoder {
             | Extension::Usage(_)
             | Extension::Workers(_)
             | Extension::Disk(_)
+            | Extension::StoreRequests(_)
             | Extension::Profile(_) => return Err(misdirected(frame).into()),
         }
         Ok(None)

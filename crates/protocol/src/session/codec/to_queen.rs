@@ -135,6 +135,7 @@ impl Format {
             | ToQueen::ReadInputs(_)
             | ToQueen::Transfers(_)
             | ToQueen::Workers(_)
+            | ToQueen::StoreRequests(_)
             | ToQueen::Disk(_) => Carrier::Single,
         }
     }
@@ -181,6 +182,7 @@ impl Format {
                 ToQueen::ReadInputs(it) => extensions.push(Extension::InputsRead(*it)),
                 ToQueen::Transfers(it) => extensions.push(Extension::Transfers(it.clone())),
                 ToQueen::Workers(it) => extensions.push(Extension::Workers(it.clone())),
+                ToQueen::StoreRequests(it) => extensions.push(Extension::StoreRequests(*it)),
                 ToQueen::Disk(it) => extensions.push(Extension::Disk(*it)),
             }
         }
@@ -264,6 +266,7 @@ impl QueenDecoder {
             Extension::Transfers(it) => it.into(),
             Extension::LogBytes(it) => it.into(),
             Extension::Workers(it) => it.into(),
+            Extension::StoreRequests(it) => it.into(),
             Extension::Disk(it) => it.into(),
             Extension::Limits(_)
             | Extension::Grace(_)

@@ -1,5 +1,6 @@
 //! Code and files reach foragers that share no file system, through the queens and a real S3 server.
 
+mod backup_files;
 mod backups;
 mod bundles;
 mod cache;
@@ -14,6 +15,7 @@ mod lost_forager;
 mod machine;
 mod map_reduce;
 mod moved_store;
+mod request_metrics;
 mod restore;
 mod revisions;
 mod s3_server;

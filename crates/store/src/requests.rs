@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
+use futures_util::stream::BoxStream;
 use tokio::time::Instant;
 
 use crate::backend::MAX_READ_BYTES;
@@ -66,15 +67,13 @@ impl Store {
     /// Why the latest write of this store or a clone of it failed, if it did so in the last few seconds.
     #[doc(hidden)]
     pub fn write_error(&self) -> Option<StoreError> {
-        self.failed_write.borrow().clone().filter(|(at, _)| at.elapsed() < WRITE_ERROR_AGE).map(|(_, error)| error)
+        self.failed_write.borrow().clone().filter(is_recent).map(|(_, error)| error)
     }
 
     /// Returns once there is a [`Self::write_error`].
     #[doc(hidden)]
     pub async fn until_write_fails(&self) {
-        let is_recent =
-            |failed: &Option<(Instant, _)>| failed.as_ref().is_some_and(|(at, _)| at.elapsed() < WRITE_ERROR_AGE);
-        drop(self.failed_write.subscribe().wait_for(is_recent).await);
+        drop(self.failed_write.subscribe().wait_for(|failed| failed.as_ref().is_some_and(is_recent)).await);
     }
 
     /// A handle whose requests outlast a short outage, for work that would otherwise start over.
@@ -83,7 +82,16 @@ impl Store {
     }
 
     pub(crate) async fn put(&self, key: &str, bytes: Bytes) -> Result<(), StoreError> {
-        let result = self.request(Operation::Put, || self.backend.put(key, bytes.clone())).await;
+        self.record_write(self.request(Operation::Put, || self.backend.put(key, bytes.clone())).await)
+    }
+
+    /// Counts as one request, however many parts there are.
+    pub(crate) async fn put_parts(&self, key: &str, parts: BoxStream<'_, Bytes>) -> Result<(), StoreError> {
+        let result = self.observe(Operation::Put, self.backend.put_parts(key, parts)).await;
+        self.record_write(result.map_err(|cause| self.error(Operation::Put.verb(), cause)))
+    }
+
+    fn record_write(&self, result: Result<(), StoreError>) -> Result<(), StoreError> {
         self.failed_write.send_replace(result.clone().err().map(|error| (Instant::now(), error)));
         result
     }
@@ -122,14 +130,24 @@ impl Store {
         operation: Operation,
         send: impl Fn() -> BoxFuture<'a, Result<T, BackendError>>,
     ) -> Result<T, StoreError> {
-        let once = || async {
-            let began = Instant::now();
-            let result = send().await;
-            if let Some(observer) = &self.observer {
-                observer(operation, began.elapsed(), result.is_ok());
-            }
-            result
-        };
+        let once = || self.observe(operation, send());
         retry(&self.env, self.patience, once).await.map_err(|cause| self.error(operation.verb(), cause))
     }
+
+    async fn observe<T>(
+        &self,
+        operation: Operation,
+        request: BoxFuture<'_, Result<T, BackendError>>,
+    ) -> Result<T, BackendError> {
+        let began = Instant::now();
+        let result = request.await;
+        if let Some(observer) = &self.observer {
+            observer(operation, began.elapsed(), result.is_ok());
+        }
+        result
+    }
+}
+
+fn is_recent((failed_at, _): &(Instant, StoreError)) -> bool {
+    failed_at.elapsed() < WRITE_ERROR_AGE
 }

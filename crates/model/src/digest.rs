@@ -222,6 +222,7 @@ impl Encoder {
             resources,
             run,
             launch: _,
+            near_inputs,
         } = options;
         self.optional(description.as_deref(), Self::text);
         self.optional(*backoff, |encoder, backoff| {
@@ -232,7 +233,7 @@ impl Encoder {
         self.optional(resources.as_deref(), |encoder, resources| encoder.text(&resources.to_string()));
         self.optional(run.effects.map(crate::EffectClass::as_str), Self::text);
         self.optional(run.cost_class.map(crate::CostClass::as_str), Self::text);
-        self.number(u64::from(run.persistent));
+        self.number(u64::from(run.persistent) + 2 * u64::from(*near_inputs));
         self.number(u64::from(*optional));
         self.number(u64::from(*none_failed) + u64::from(*any_succeeded));
         self.optional(condition.as_ref(), |encoder, condition| {

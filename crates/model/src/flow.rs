@@ -41,6 +41,8 @@ pub struct NodeOptions {
     pub run: RunOptions,
     /// What a node with `run` asks of its forager.
     pub launch: LaunchOptions,
+    /// Whether placement prefers the foragers that produced the node's inputs.
+    pub near_inputs: bool,
 }
 
 /// What a node with `run` states about its own code. For a declared tool, only the operator does.
@@ -192,11 +194,14 @@ impl GraphDefinition {
             || self.nodes.iter().any(|node| node.options.is_some())
     }
 
-    /// Whether a node or a sub-graph has [`LaunchOptions`] or `when: any_succeeded`.
+    /// Whether a node or a sub-graph has [`LaunchOptions`], `near_inputs` or `when: any_succeeded`.
     pub fn needs_level_4(&self) -> bool {
         let mut options = self.nodes.iter().filter_map(|node| node.options.as_deref());
         options.any(|it| {
-            !it.launch.is_empty() || it.any_succeeded || it.sub_graph().is_some_and(|graph| graph.needs_level_4)
+            !it.launch.is_empty()
+                || it.near_inputs
+                || it.any_succeeded
+                || it.sub_graph().is_some_and(|graph| graph.needs_level_4)
         })
     }
 }

@@ -17,6 +17,9 @@ pub struct LaunchOptions {
     /// The files that a failed attempt stores for download, as far as they exist.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub keep_on_failure: Vec<FilePattern>,
+    /// Whether the inputs have no write permission, and the forager passes the same files to later attempts.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub read_only_inputs: bool,
 }
 
 impl LaunchOptions {
@@ -32,7 +35,7 @@ impl LaunchOptions {
 
     /// An upper bound on the stored size of the variable parts, in bytes.
     pub fn bytes(&self) -> usize {
-        let Self { secrets, keep_on_failure } = self;
+        let Self { secrets, keep_on_failure, read_only_inputs: _ } = self;
         secrets.bytes() + keep_on_failure.iter().map(|it| size_of::<u64>() + it.as_str().len()).sum::<usize>()
     }
 }

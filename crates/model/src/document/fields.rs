@@ -26,7 +26,8 @@ const SYNONYMS: [(&[&str], &str); 15] = [
 ];
 
 /// The fields of a node that a graph's `defaults` can set.
-pub(super) const DEFAULT_FIELDS: [&str; 6] = ["timeout", "retries", "shell", "backoff", "resources", "secrets"];
+pub(super) const DEFAULT_FIELDS: [&str; 8] =
+    ["timeout", "retries", "shell", "backoff", "resources", "secrets", "read_only_inputs", "near_inputs"];
 
 /// The fields of a map. Unknown keys have already been reported as errors.
 pub(super) struct Fields<'t, 'p> {

@@ -212,6 +212,8 @@ struct Defaults {
     backoff: Option<Backoff>,
     resources: Option<Resources>,
     secrets: SecretNames,
+    read_only_inputs: bool,
+    near_inputs: bool,
 }
 
 impl Defaults {
@@ -224,6 +226,8 @@ impl Defaults {
             backoff: fields.optional("backoff", errors, options::backoff),
             resources: fields.optional("resources", errors, resources::read),
             secrets: fields.optional("secrets", errors, secrets::read).unwrap_or_default(),
+            read_only_inputs: fields.optional("read_only_inputs", errors, options::boolean).unwrap_or_default(),
+            near_inputs: fields.optional("near_inputs", errors, options::boolean).unwrap_or_default(),
         })
     }
 }

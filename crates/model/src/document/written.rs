@@ -86,6 +86,7 @@ pub(super) fn level_4_field(graph: &Tree<'_>) -> Option<&'static str> {
         launch::FIELDS
             .iter()
             .copied()
+            .chain(["near_inputs"])
             .find(|field| map.field(field).is_some())
             .or(joins.then_some("when: any_succeeded"))
     };

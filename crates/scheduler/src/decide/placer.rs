@@ -2,8 +2,9 @@
 //!
 //! `registry_order` and `spread` take O(log n) for each assignment. `least_loaded` also sorts the foragers that have
 //! room, once per decision. A node's labels and secrets are compared with those of each forager that has the tool and
-//! capacity.
+//! capacity. A node with `near_inputs` first tries the foragers of a bounded number of its producers.
 
+mod near_inputs;
 mod resources;
 mod skips;
 
@@ -69,6 +70,8 @@ pub(super) struct Placer<'a> {
     /// Built on first use.
     ledger: OnceCell<resources::Ledger>,
     skips: skips::Skips,
+    /// The instances that this decision has placed ahead of their turn.
+    pub(super) placed_early: BTreeSet<InstanceId>,
 }
 
 impl<'a> Placer<'a> {
@@ -98,6 +101,7 @@ impl<'a> Placer<'a> {
             by_load: BTreeSet::new(),
             ledger: OnceCell::new(),
             skips: skips::Skips::default(),
+            placed_early: BTreeSet::new(),
         }
     }
 
@@ -175,21 +179,23 @@ impl<'a> Placer<'a> {
         }
         let Some(first) = self.first_place(class, subqueue) else { return Place::Full };
         let from = |start| self.candidates(self.wanted, class, Some(subqueue.tool), start);
+        let near = self.near_inputs(subqueue, id);
         let place = match (self.policy, self.last) {
             _ if subqueue.pin.is_some() => self.choose(class, subqueue, id, first, [first].into_iter()),
             (Placement::Spread, Some(last)) if last >= first => {
                 let in_turn = from(ForagerNo(last.0.saturating_add(1))).chain(from(first).take_while(|no| *no <= last));
-                self.choose(class, subqueue, id, first, in_turn)
+                self.choose(class, subqueue, id, first, near.chain(in_turn))
             }
             (Placement::RegistryOrder | Placement::Spread, _) => {
                 let others = [ForagerNo(first.0.saturating_add(1))].into_iter().flat_map(from);
-                self.choose(class, subqueue, id, first, [first].into_iter().chain(others))
+                self.choose(class, subqueue, id, first, near.chain([first]).chain(others))
             }
             (Placement::LeastLoaded, _) => {
                 self.sort_by_load();
                 let may_use =
                     |no: &ForagerNo| self.state.forager(*no).is_some_and(|forager| forager.may_use(subqueue.tool));
-                self.choose(class, subqueue, id, first, self.by_load.iter().map(|(_, no)| *no).filter(may_use))
+                let by_load = self.by_load.iter().map(|(_, no)| *no).filter(may_use);
+                self.choose(class, subqueue, id, first, near.chain(by_load))
             }
         };
         if let Place::At(no) = place {

@@ -153,7 +153,15 @@ impl<'a> Queue<'a> {
                 return None;
             }
             let subqueue = self.subqueues[at].0;
-            match placer.place_in_turn(self.class, subqueue, head.instance) {
+            let place = if placer.placed_early.contains(&head.instance) {
+                Place::SkipInstance
+            } else if let Some(early) = placer.place_early(self.class, subqueue, head) {
+                self.push_head(placer, at);
+                return Some(early);
+            } else {
+                placer.place_in_turn(self.class, subqueue, head.instance)
+            };
+            match place {
                 Place::At(forager) => {
                     self.subqueues[at].1.next();
                     self.push_head(placer, at);

@@ -1,12 +1,19 @@
 //! Resolves a node's `inputs` to the committed outputs of its producers, and to their places.
 
-use antfarm_model::{FilePath, Input, NodeNo, Outputs};
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
+
+use antfarm_model::{Dependency, FilePath, ForagerNo, Input, NodeNo, Outputs};
 
 use super::graph::GraphRecord;
 use super::instance::InstanceState;
 
 /// Maximum number of producing instances that one call examines, including those that contribute nothing.
 const MAX_VISITED: usize = 4_096;
+
+/// Maximum number of producing instances that placement examines for one instance.
+const MAX_WEIGHED: usize = 64;
 
 /// The outputs of one instance, and where a consumer places them.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -32,7 +39,7 @@ impl GraphRecord {
         let (first, first_index) = (from >> u32::BITS, u32::try_from(from & u64::from(u32::MAX)).unwrap_or(u32::MAX));
         let rest = (first..).zip(inputs.iter().skip(usize::try_from(first).unwrap_or(usize::MAX)));
         let producers = rest.flat_map(|(number, input)| {
-            let all = input.of.index.map_or(0..self.instance_count(input.of.node), |one| one..one.saturating_add(1));
+            let all = self.indexes(input.of);
             let start = if number == first { all.start.max(first_index) } else { all.start };
             (start..all.end).map(move |index| ((number << u32::BITS) | u64::from(index), input, index))
         });
@@ -44,6 +51,32 @@ impl GraphRecord {
             page.extend(self.placed(input, index));
         }
         (page, None)
+    }
+
+    /// The foragers that produced a node's inputs, the one with the most bytes first. A producer that has not ended, as
+    /// in a speculative assignment, counts as one byte. O(log n) for each of at most `MAX_WEIGHED` producers.
+    pub(crate) fn foragers_of_inputs(&self, node: NodeNo) -> Vec<ForagerNo> {
+        let inputs = self.shape.files(node).into_iter().flat_map(|files| &files.inputs);
+        let producers = inputs.flat_map(|Input { of, .. }| self.indexes(*of).map(|index| (of.node, index)));
+        let mut bytes: BTreeMap<ForagerNo, u64> = BTreeMap::new();
+        for (node, index) in producers.take(MAX_WEIGHED).collect::<BTreeSet<_>>() {
+            let stored = self.producer(node, index).and_then(|instance| {
+                let outputs = instance.outputs()?;
+                Some((instance.forager_of(outputs.key.fence)?, outputs.bytes))
+            });
+            let running = || Some((self.instance(node, index)?.open.last()?.forager, 1));
+            if let Some((forager, size)) = stored.or_else(running) {
+                let total = bytes.entry(forager).or_default();
+                *total = total.saturating_add(size);
+            }
+        }
+        let mut foragers: Vec<ForagerNo> = bytes.keys().copied().collect();
+        foragers.sort_by_key(|forager| Reverse(bytes[forager]));
+        foragers
+    }
+
+    fn indexes(&self, of: Dependency) -> Range<u32> {
+        of.index.map_or(0..self.instance_count(of.node), |one| one..one.saturating_add(1))
     }
 
     /// Whether the node has a `for_each` without items. If such a node has succeeded, no program ran.

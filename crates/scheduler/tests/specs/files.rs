@@ -5,6 +5,7 @@ mod bundles;
 mod formats;
 mod histories;
 mod inputs;
+mod near_inputs;
 mod outputs;
 mod placement;
 mod restores;

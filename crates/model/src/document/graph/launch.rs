@@ -1,12 +1,12 @@
 //! Reads the fields of a node that become its [`LaunchOptions`].
 
-use super::{Defaults, files, secrets};
+use super::{Defaults, files, options, secrets};
 use crate::document::errors::Errors;
 use crate::document::fields::Fields;
 use crate::document::place::Place;
 use crate::{LaunchOptions, SecretNames};
 
-pub(in crate::document) const FIELDS: &[&str] = &["secrets", "keep_on_failure"];
+pub(in crate::document) const FIELDS: &[&str] = &["secrets", "keep_on_failure", "read_only_inputs"];
 
 /// Reads the fields of a node with `run`. Its own value replaces that of `defaults`.
 pub(super) fn read(
@@ -20,5 +20,7 @@ pub(super) fn read(
     let secrets = own.unwrap_or_else(|| defaults.secrets.clone());
     secrets::refuse_in_args(node, &secrets, errors);
     let keep_on_failure = fields.optional("keep_on_failure", errors, files::patterns).unwrap_or_default();
-    LaunchOptions { secrets, keep_on_failure }
+    let read_only_inputs =
+        fields.optional("read_only_inputs", errors, options::boolean).unwrap_or(defaults.read_only_inputs);
+    LaunchOptions { secrets, keep_on_failure, read_only_inputs }
 }

@@ -23,7 +23,7 @@ use crate::{
 };
 
 /// The fields of a node in the list form of `nodes`. In the map form, the key replaces `id`.
-const OWN_FIELDS: [&str; 28] = [
+const OWN_FIELDS: [&str; 29] = [
     "id",
     "tool",
     "args",
@@ -52,6 +52,7 @@ const OWN_FIELDS: [&str; 28] = [
     "effects",
     "cost_class",
     "persistent",
+    "near_inputs",
 ];
 
 static FIELDS: LazyLock<Vec<&str>> = LazyLock::new(|| [&OWN_FIELDS, launch::FIELDS].concat());
@@ -223,6 +224,8 @@ impl<'c, 't, 'p> Compiler<'c, 't, 'p> {
             options.action = graph.map(Action::Graph);
         } else if options.action.is_none() {
             options.backoff = options.backoff.or(self.defaults.backoff);
+            options.near_inputs =
+                fields.optional("near_inputs", self.errors, options::boolean).unwrap_or(self.defaults.near_inputs);
             options.resources =
                 resources::with_defaults(options.resources.as_deref(), self.defaults.resources.as_ref()).map(Arc::new);
             if options.resources.as_ref().is_some_and(|request| !request.is_valid()) {

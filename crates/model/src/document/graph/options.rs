@@ -32,6 +32,7 @@ pub(super) fn read(fields: &Fields<'_, '_>, resolver: Resolver<'_, '_, '_>, erro
         resources: fields.optional("resources", errors, super::resources::read).map(Arc::new),
         run: RunOptions::default(),
         launch: LaunchOptions::default(),
+        near_inputs: false,
     }
 }
 
@@ -53,6 +54,7 @@ pub(super) fn refuse_program_fields(fields: &Fields<'_, '_>, action: &str, error
         "effects",
         "cost_class",
         "persistent",
+        "near_inputs",
         other,
     ];
     for field in fields_of_programs.into_iter().chain(super::launch::FIELDS.iter().copied()) {

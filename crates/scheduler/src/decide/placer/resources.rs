@@ -90,16 +90,18 @@ impl Placer<'_> {
             })
         };
         let in_order = [first].into_iter().chain(after(first));
+        let usable = |no: &ForagerNo| fits(&this.spare(this.ledger(), *no)) && this.may_take(class, subqueue, *no);
+        let near = self.near_inputs(subqueue, id).filter(usable);
         let place = match (self.policy, self.last) {
             (Placement::Spread, Some(last)) => {
-                self.choose(class, subqueue, id, first, after(last).chain(in_order.take_while(|no| *no <= last)))
+                let in_turn = after(last).chain(in_order.take_while(|no| *no <= last));
+                self.choose(class, subqueue, id, first, near.chain(in_turn))
             }
             (Placement::LeastLoaded, _) if subqueue.pin.is_none() => {
-                let usable =
-                    |no: &ForagerNo| fits(&self.spare(self.ledger(), *no)) && self.may_take(class, subqueue, *no);
-                self.choose(class, subqueue, id, first, self.by_load.iter().map(|(_, no)| *no).filter(usable))
+                let by_load = self.by_load.iter().map(|(_, no)| *no).filter(usable);
+                self.choose(class, subqueue, id, first, near.chain(by_load))
             }
-            (_, _) => self.choose(class, subqueue, id, first, in_order),
+            (_, _) => self.choose(class, subqueue, id, first, near.chain(in_order)),
         };
         if let Place::At(no) = place {
             self.memory.take(id.graph);

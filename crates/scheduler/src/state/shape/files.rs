@@ -8,6 +8,9 @@ use super::Shape;
 use super::kind::Kind;
 use crate::collections::{allocated, of_shared, of_text};
 
+/// The most successors that [`Shape::caches_outputs`] examines.
+const MAX_READERS: usize = 64;
+
 /// The part of a shape that only a graph with files has.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub(super) struct ShapeFiles {
@@ -60,6 +63,15 @@ impl Shape {
     #[doc(hidden)]
     pub fn has_outputs_at(&self, node: NodeNo) -> bool {
         self.files(node).is_some_and(|files| !files.outputs.is_empty())
+    }
+
+    /// Whether the forager should keep the node's outputs for later attempts: the node or one of its first successors
+    /// has `read_only_inputs` or `near_inputs`. Its own fields count because `defaults` also reach other sub-graphs.
+    #[doc(hidden)]
+    pub fn caches_outputs(&self, node: NodeNo) -> bool {
+        let readers = self.successors(node).iter().take(MAX_READERS).map(|successor| successor.node);
+        let mut options = readers.chain([node]).map(|node| self.options(node));
+        self.has_outputs_at(node) && options.any(|options| options.near_inputs || options.launch.read_only_inputs)
     }
 
     /// The submitted nodes that have inputs or outputs, in order.

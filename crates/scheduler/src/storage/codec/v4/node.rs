@@ -21,10 +21,17 @@ frozen! {
         resources: Option<Box<ResourcesV3>>,
         run: RunOptionsV3,
         launch: LaunchOptionsV4,
+        near_inputs: bool,
     }
 }
 
-frozen! { struct LaunchOptionsV4 for LaunchOptions { secrets: SecretNames, keep_on_failure: Vec<antfarm_model::FilePattern> } }
+frozen! {
+    struct LaunchOptionsV4 for LaunchOptions {
+        secrets: SecretNames,
+        keep_on_failure: Vec<antfarm_model::FilePattern>,
+        read_only_inputs: bool,
+    }
+}
 
 frozen! { enum ActionV4 for Action { Approval(approval: ApprovalV3), Graph(graph: SubGraphV4) } }
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import logging
+import mmap
 import os
 import subprocess
 import sys
@@ -135,3 +136,30 @@ def join(files: list[Path]) -> str:
 @subgraph
 def add_twice(a: int, b: int) -> int:
     return add(add(a, b), b)
+
+
+LARGE = b"0123456789" * 10_000
+held: list[mmap.mmap] = []
+
+
+@task(effects="pure")
+def write_large() -> Path:
+    Path("large").write_bytes(LARGE)
+    return Path("large")
+
+
+@task(effects="pure", read_only_inputs=True, near_inputs=True, resources={"memory": "256MiB"})
+def use_large(file: Path, action: str = "read") -> bool:
+    """Writes through the mappings that this worker still holds, and returns whether the file is intact after that."""
+    while held:
+        with held.pop() as mapping:
+            mapping[0] ^= 1
+    is_intact = file.read_bytes() == LARGE and not file.stat().st_mode & 0o222
+    if action != "read":
+        file.chmod(0o644)
+        with file.open("r+b") as opened:
+            held.append(mmap.mmap(opened.fileno(), 0))
+    if action == "write":
+        with held.pop() as mapping:
+            mapping[0] ^= 1
+    return is_intact

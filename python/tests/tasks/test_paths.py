@@ -4,7 +4,7 @@ from pathlib import Path
 
 import pytest
 import scripts
-from steps import join, pages, read, same, shout, write
+from steps import LARGE, join, pages, read, same, shout, use_large, write, write_large
 
 from antfarm import Graph, GraphError, subgraph
 
@@ -58,6 +58,28 @@ def test_inputs_and_outputs_work_as_in_yaml(tmp_path):
     run = graph.run()
     assert run.client.read_file(run.id, "write", "out.txt") == b"x"
     assert run.result(found) == ("a", 3)
+
+
+def test_a_read_only_file_is_passed_on_unless_a_task_has_changed_it_or_its_worker_still_maps_it():
+    actions = ["read", "write", "read", "hold", "read", "read"]
+    with Graph("moved") as graph:
+        file, results = write_large(), []
+        for number, action in enumerate(actions):
+            results.append(use_large.options(name=f"use{number}", after=results[-1:])(file, action))
+    run = graph.run()
+    assert run.result(results) == [True] * len(actions)
+    details = [run.client.attempts(run.id, f"use{number}")[0].get("details") for number in range(6)]
+    assert [(one or {}).get("moved_input_bytes", 0) // len(LARGE) for one in details] == [1, 1, 0, 1, 0, 1]
+
+
+def test_defaults_reach_a_sub_graph_and_a_returned_input_keeps_its_mode():
+    with Graph("defaults", defaults={"read_only_inputs": True, "near_inputs": True}) as graph:
+        file = write_large()
+        passed = subgraph(lambda: same.options(returns_files=True)(file))()
+        is_intact = use_large.options(read_only_inputs=False)(passed)
+    run = graph.run()
+    assert run.result(passed).read_bytes() == LARGE
+    assert run.result(is_intact)
 
 
 def test_a_file_over_the_limit_names_its_argument(tmp_path):

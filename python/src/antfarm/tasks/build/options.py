@@ -35,12 +35,14 @@ class AttemptOptions(TypedDict, total=False):
     retries: int
     backoff: Duration | Mapping[str, Duration]
     resources: Mapping[str, float | str]
+    near_inputs: bool
 
 
 class Defaults(AttemptOptions, total=False):
-    """The options that a graph can set for all its nodes. `secrets` applies only to tasks."""
+    """The options that a graph can set for all its nodes. `secrets` and `read_only_inputs` apply only to tasks."""
 
     secrets: Sequence[str]
+    read_only_inputs: bool
 
 
 class ToolOptions(FlowOptions, AttemptOptions, total=False):
@@ -59,6 +61,7 @@ class TaskOptions(ToolOptions, total=False):
     cost_class: Literal["cpu", "io", "model"]
     returns_files: bool
     keep_on_failure: str | Sequence[str]
+    read_only_inputs: bool
     secrets: Sequence[str]
 
 

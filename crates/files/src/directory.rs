@@ -14,11 +14,23 @@ const DIRECTORY: OFlags = OFlags::RDONLY.union(OFlags::DIRECTORY).union(OFlags::
 /// Opens a regular file below `root` for reading. Fails if the file or one of its parents below `root` is a link.
 pub fn open_file(root: &Path, path: &FilePath) -> io::Result<File> {
     let (parents, name) = split(path);
+    open_regular(open_below(root, parents)?, name)
+}
+
+/// Renames an entry below `root` to `target`, on the same file system. Fails if one of its parents below `root` is a
+/// link.
+#[doc(hidden)]
+pub fn move_file(root: &Path, path: &FilePath, target: &Path) -> io::Result<()> {
+    let (parents, name) = split(path);
+    Ok(rustix::fs::renameat(open_below(root, parents)?, name, rustix::fs::CWD, target)?)
+}
+
+fn open_below(root: &Path, path: &str) -> io::Result<OwnedFd> {
     let mut directory = open_root(root)?;
-    for parent in parents.split_terminator('/') {
-        directory = open_directory(&directory, parent)?;
+    for name in path.split_terminator('/') {
+        directory = open_directory(&directory, name)?;
     }
-    open_regular(&directory, name)
+    Ok(directory)
 }
 
 /// Whether an I/O error comes from the machine, as a full disk does, and not from the files' names, types or modes.

@@ -9,7 +9,7 @@ mod place;
 mod select;
 
 pub use bundle::{Bundle, BundleError, PackError, bundle_digest};
-pub use directory::{is_transient, open_file};
+pub use directory::{is_transient, move_file, open_file};
 pub use entry::{Entry, EntryKind, UnsafeEntry, check_entries};
 pub use place::{PlaceError, Placer};
 pub use select::{Filter, SelectError, select};

@@ -6,7 +6,7 @@ use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
 use std::path::Path;
 
 use antfarm_model::FilePath;
-use rustix::fs::{AtFlags, Mode, OFlags};
+use rustix::fs::{AtFlags, CWD, Mode, OFlags, Timespec, Timestamps, UTIME_NOW};
 use rustix::io::Errno;
 
 use crate::directory::{is_transient, open_directory, open_root, split};
@@ -81,6 +81,17 @@ impl Placer {
             let file = rustix::fs::openat(parent, name, flags, permissions(mode))?;
             rustix::fs::fchmod(&file, permissions(mode))?;
             Ok(File::from(file))
+        })
+    }
+
+    /// Renames `source`, which `file` has open, to `path`. It gets the mode and the times of a new file.
+    #[doc(hidden)]
+    pub fn adopt(&mut self, path: &FilePath, mode: u32, source: &Path, file: &File) -> Result<(), PlaceError> {
+        let now = Timespec { tv_sec: 0, tv_nsec: UTIME_NOW };
+        self.replace(path, |parent, name| {
+            rustix::fs::fchmod(file, permissions(mode))?;
+            rustix::fs::futimens(file, &Timestamps { last_access: now, last_modification: now })?;
+            rustix::fs::renameat(CWD, source, parent, name)
         })
     }
 

@@ -1,10 +1,12 @@
 //! A forager's cache of blocks, listings and bundles, each in a file that is named after its digest.
 //!
 //! Programs may run as the same user, so nothing in the directory is trusted: every read is verified, and a failure
-//! to read or write only makes a cache miss.
+//! to read or write only makes a cache miss. The cache also holds whole files, which [`lending`] moves without a copy.
 
 mod directory;
+mod lending;
 mod listings;
+mod watched;
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -17,14 +19,18 @@ use antfarm_env::Env;
 use antfarm_files::bundle_digest;
 use antfarm_model::{ContentDigest, Outputs};
 use bytes::Bytes;
-use tokio::sync::OwnedMutexGuard;
+use tokio::sync::{OwnedMutexGuard, watch};
 
 use crate::listing::{Contents, digest};
 use crate::lock;
 use crate::pool::{Pool, Pooled};
 use directory::Directory;
 pub use directory::Space;
+pub use lending::{Access, Returned};
+pub(crate) use lending::{MIN_FILE_BYTES, WholeFile};
 use listings::Listings;
+pub(crate) use watched::MAX_FILES as MAX_WHOLE_FILES;
+use watched::Watched;
 
 /// A cheap handle to a cache that evicts the least recently used file.
 #[derive(Clone)]
@@ -37,6 +43,10 @@ struct Shared {
     decoding: tokio::sync::Mutex<()>,
     /// The locks of the slots that are held or awaited.
     slots: Mutex<BTreeMap<Name, Weak<tokio::sync::Mutex<()>>>>,
+    /// Never held during a change to the file system, because a forager's event loop takes it.
+    watched: Mutex<Watched>,
+    /// Changes whenever a directory has returned its files.
+    returns: watch::Sender<()>,
     env: Env,
 }
 
@@ -44,7 +54,7 @@ struct Shared {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Name {
     Bundle(ContentDigest),
-    /// A block or a listing.
+    /// A block or a listing. A whole file has a name that no content matches, so that any later process evicts it.
     Object(ContentDigest),
 }
 
@@ -61,7 +71,8 @@ impl Cache {
     pub fn new(dir: PathBuf, max_bytes: u64, max_files: u64, env: Env) -> Self {
         let limits = Space { bytes: max_bytes, files: max_files };
         let (directory, (listings, decoding, slots)) = (Mutex::new(Directory::new(dir, limits)), Default::default());
-        Self(Arc::new(Shared { directory, limits, listings, decoding, slots, env }))
+        let (watched, returns) = Default::default();
+        Self(Arc::new(Shared { directory, limits, listings, decoding, slots, watched, returns, env }))
     }
 
     /// The verified archive of a bundle, if it is cached.

@@ -8,18 +8,18 @@ use std::ops::Range;
 use std::path::Path;
 use std::sync::Arc;
 
-use antfarm_files::{PlaceError, UnsafeEntry};
+use antfarm_files::{PlaceError, Placer, UnsafeEntry};
 use antfarm_model::{ContentDigest, FilePath, Outputs};
 use bytes::Bytes;
 use futures_util::future::{BoxFuture, join, try_join};
-use futures_util::{FutureExt as _, StreamExt as _, TryStreamExt as _, stream};
+use futures_util::{FutureExt as _, StreamExt as _, TryFutureExt as _, TryStreamExt as _, stream};
 use tokio::sync::{OwnedSemaphorePermit, mpsc};
 use tokio::task::unconstrained;
 
 use crate::cache::Name;
 use crate::listing::{Contents, digest};
 use crate::transfer::{Buffer, Interruption, Retries};
-use crate::{Cache, Progress, ReadError, Space, Store, keys};
+use crate::{Access, Cache, Progress, ReadError, Space, Store, keys};
 use plan::{MAX_INPUT_ENTRIES, Plan, Planner};
 use writer::Writer;
 
@@ -124,20 +124,41 @@ impl Store {
         cache: &'a Cache,
         progress: &'a Progress,
     ) -> BoxFuture<'a, Result<(), DownloadError>> {
+        self.download_for(Access::Writable, sources, root, cache, progress).map_ok(drop).boxed()
+    }
+
+    /// Like [`download`](Self::download), for either kind of access. Returns the size of the files that were moved
+    /// from the cache instead of copied.
+    #[doc(hidden)]
+    pub fn download_for<'a>(
+        &'a self,
+        access: Access,
+        sources: &'a [Source],
+        root: &'a Path,
+        cache: &'a Cache,
+        progress: &'a Progress,
+    ) -> BoxFuture<'a, Result<u64, DownloadError>> {
         Box::pin(async move {
             let download = Download { store: self, sources, cache, progress };
             let (mut retries, mut planner) = (Retries::new(self, progress), Planner::default());
             while retries.repeat(download.read_listings(&mut planner).await).await? {}
             let producers: Vec<_> = sources.iter().map(|source| source.producer.clone()).collect();
-            let plan = Arc::new(self.env.blocking(move || planner.finish(&producers)).await?);
+            let plan = self.env.blocking(move || planner.finish(&producers)).await?;
+            let (plan, moved) = download.move_whole_files(plan, access, root).await?;
+            let plan = Arc::new(plan);
             progress.begin(plan.bytes);
             let blocks = plan.steps.iter().map(|step| (Name::Object(step.digest), step.length)).collect();
-            let should_cache = cache.prepare(plan.space, blocks).await;
+            let should_cache = (moved == 0 || !plan.steps.is_empty()) && cache.prepare(plan.space, blocks).await;
 
-            let writer = Writer::start(root, Arc::clone(&plan), self.env.clone()).await?;
+            let writer = Writer::start(root, Arc::clone(&plan), access, self.env.clone()).await?;
             let mut written = 0;
             while retries.repeat(download.copy_blocks(&plan, &writer, should_cache, &mut written).await).await? {}
-            Ok(())
+            drop(writer); // closing its last file would count as a change
+            if access == Access::ReadOnly && !plan.large.is_empty() {
+                let (cache, root) = (cache.clone(), root.to_owned());
+                self.env.blocking(move || plan.large.iter().for_each(|copy| cache.watch_copy(&root, copy))).await;
+            }
+            Ok(moved)
         })
     }
 }
@@ -194,6 +215,21 @@ impl Download<'_> {
             self.progress.advance(0);
         }
         Ok(())
+    }
+
+    /// Moves the files that the cache has whole into `root`. Returns the rest of the plan, and their size.
+    async fn move_whole_files(self, mut plan: Plan, access: Access, root: &Path) -> io::Result<(Plan, u64)> {
+        if !plan.large.iter().any(|file| self.cache.has_file_of(file.listing)) {
+            return Ok((plan, 0));
+        }
+        self.cache.await_returns(&plan.large).await;
+        let (cache, root) = (self.cache.clone(), root.to_owned());
+        let lend = move || {
+            let mut placer = Placer::new(&root)?;
+            let moved = plan.omit(|file| cache.lend(file, access, &root, &mut placer));
+            Ok((plan, moved))
+        };
+        self.store.env.blocking(lend).await
     }
 
     /// Fetches the blocks from `written` on, several at a time, while it writes them in order.
@@ -280,6 +316,9 @@ impl Download<'_> {
         // A selected file of larger outputs may be read as a range.
         let most = if path.is_some() && outputs.files > 1 { plan::MIN_SAVED_BYTES } else { MAX_PREFETCH_BYTES };
         if !(1..=most).contains(&bytes) || count > CONCURRENT_OBJECTS || !self.cache.may_hold(space) {
+            return;
+        }
+        if self.cache.has_file_of(outputs.listing) {
             return;
         }
         // The block's own read reports an error.

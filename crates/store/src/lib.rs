@@ -32,6 +32,8 @@ pub use backend::{
     is_credential_variable,
 };
 pub use backups::{BackupId, BackupReceipt, ListedBackup, Receipt};
+#[doc(hidden)]
+pub use cache::{Access, Returned};
 pub use cache::{Cache, Space};
 pub use config::{ConfigError, StoreConfig};
 pub use download::{DownloadError, Source};

@@ -86,9 +86,7 @@ impl Directory {
     pub(super) fn open(&mut self, name: Name) -> Option<(File, u64)> {
         self.scan();
         let found = self.forget(name).and_then(|size| {
-            // A link must not be followed, and a FIFO must not block.
-            let flags = OFlags::RDONLY | OFlags::NOFOLLOW | OFlags::NONBLOCK | OFlags::CLOEXEC;
-            let opened = rustix::fs::open(self.file(name), flags, Mode::empty()).map(File::from);
+            let opened = self.open_untrusted(name);
             match opened {
                 Ok(_) => self.record(name, size),
                 Err(_) => remove_any(&self.file(name)),
@@ -111,6 +109,34 @@ impl Directory {
         let file = OpenOptions::new().write(true).create_new(true).mode(0o400).open(self.file(name))?;
         self.record(name, size);
         Ok(Some(file))
+    }
+
+    /// Calls `move_to` with the path for a file of `size` bytes that is already on the disk. Returns whether there was
+    /// room and the move succeeded.
+    pub(super) fn adopt(&mut self, name: Name, size: u64, move_to: impl FnOnce(&Path) -> io::Result<()>) -> bool {
+        self.scan();
+        self.remove(name);
+        let needed = Space { bytes: disk_bytes(size), files: 1 };
+        let is_moved = needed.is_within(self.limits)
+            && self.evict(needed, self.missing(Space::default()))
+            && DirBuilder::new().recursive(true).mode(0o700).create(&self.path).is_ok()
+            && move_to(&self.file(name)).is_ok();
+        if is_moved {
+            self.record(name, size);
+        }
+        is_moved
+    }
+
+    /// Stops counting a file, and returns it with its path. The caller must move or [remove](Self::remove) it.
+    pub(super) fn give_up(&mut self, name: Name) -> Option<(File, PathBuf)> {
+        self.forget(name)?;
+        Some((self.open_untrusted(name).ok()?, self.file(name)))
+    }
+
+    /// A link must not be followed, and a FIFO must not block.
+    fn open_untrusted(&self, name: Name) -> io::Result<File> {
+        let flags = OFlags::RDONLY | OFlags::NOFOLLOW | OFlags::NONBLOCK | OFlags::CLOEXEC;
+        Ok(rustix::fs::open(self.file(name), flags, Mode::empty())?.into())
     }
 
     pub(super) fn remove(&mut self, name: Name) {

@@ -1,12 +1,13 @@
 //! Decides which blocks a download needs and where their bytes go, before anything is written.
 
+use std::collections::BTreeSet;
 use std::ops::Range;
 
 use antfarm_files::{Entry, EntryKind, check_entries};
 use antfarm_model::{ContentDigest, FilePath};
 
 use super::{DownloadError, Source};
-use crate::cache::Space;
+use crate::cache::{MAX_WHOLE_FILES, MIN_FILE_BYTES, Space, WholeFile};
 use crate::listing::{BLOCK_BYTES, Contents, block_span, overlap};
 
 /// The maximum number of files, directories and links in all inputs of one attempt.
@@ -27,6 +28,30 @@ pub(super) struct Plan {
     pub(super) bytes: u64,
     /// What all entries occupy on the disk.
     pub(super) space: Space,
+    /// The first files that the cache may have whole.
+    pub(super) large: Vec<WholeFile>,
+}
+
+impl Plan {
+    /// Leaves out the large files that `place` has put into the directory, and returns their size.
+    pub(super) fn omit(&mut self, mut place: impl FnMut(&WholeFile) -> bool) -> u64 {
+        let (mut paths, mut space, mut bytes) = (BTreeSet::new(), Space::default(), 0);
+        for file in self.large.extract_if(.., |file| place(file)) {
+            space.add(file.size);
+            bytes += file.size;
+            paths.insert(file.path);
+        }
+        let mut is_omitted = false;
+        self.steps.retain_mut(|step| {
+            step.pieces.retain(|piece| {
+                is_omitted = piece.starts.as_ref().map_or(is_omitted, |(path, _)| paths.contains(path));
+                !is_omitted
+            });
+            !step.pieces.is_empty()
+        });
+        (self.bytes, self.space) = (self.bytes - bytes, self.space.minus(space));
+        bytes
+    }
 }
 
 /// One block, or one small file in it, and what is written from that.
@@ -53,6 +78,7 @@ pub(super) struct Piece {
 pub(super) struct Selection {
     entries: Vec<Entry>,
     steps: Vec<Step>,
+    large: Vec<WholeFile>,
 }
 
 /// Collects the selections in the order of the sources.
@@ -60,6 +86,7 @@ pub(super) struct Selection {
 pub(super) struct Planner {
     entries: Vec<(Entry, usize)>,
     steps: Vec<Step>,
+    large: Vec<WholeFile>,
     sources: usize,
 }
 
@@ -90,6 +117,13 @@ pub(super) fn select(index: usize, source: &Source, contents: &Contents) -> Resu
                     }
                 }
             }
+        }
+        if let (&EntryKind::File { mode, size: size @ MIN_FILE_BYTES.. }, Some(digest)) =
+            (&file.entry.kind, file.digest)
+            && selection.large.len() < MAX_WHOLE_FILES
+        {
+            let (listing, listed_as) = (source.outputs.listing, file.entry.path.clone());
+            selection.large.push(WholeFile { listing, listed_as, digest, size, path: path.clone(), mode });
         }
         selection.entries.push(Entry { path, kind: file.entry.kind.clone() });
     }
@@ -124,13 +158,14 @@ impl Planner {
         }
         self.entries.extend(selection.entries.into_iter().map(|entry| (entry, self.sources)));
         self.steps.extend(selection.steps);
+        self.large.extend(selection.large.into_iter().take(MAX_WHOLE_FILES - self.large.len()));
         self.sources += 1;
         Ok(())
     }
 
     /// Merges directories of the same name, and refuses every other overlap between the sources.
     pub(super) fn finish(self, producers: &[String]) -> Result<Plan, DownloadError> {
-        let Self { mut entries, steps, .. } = self;
+        let Self { mut entries, steps, large, .. } = self;
         let is_directory = |entry: &Entry| matches!(entry.kind, EntryKind::Directory { .. });
         entries.sort_by(|(a, _), (b, _)| a.path.cmp(&b.path));
         entries.dedup_by(|(a, _), (b, _)| a.path == b.path && is_directory(a) && is_directory(b));
@@ -147,6 +182,6 @@ impl Planner {
         entries.retain(|entry| !matches!(entry.kind, EntryKind::File { size: 1.., .. }));
         entries.shrink_to_fit();
         let bytes = steps.iter().flat_map(|step| &step.pieces).map(|piece| piece.range.len() as u64).sum();
-        Ok(Plan { without_content: entries, steps, bytes, space })
+        Ok(Plan { without_content: entries, steps, bytes, space, large })
     }
 }

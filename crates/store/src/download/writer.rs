@@ -11,7 +11,7 @@ use bytes::Bytes;
 
 use super::DownloadError;
 use super::plan::{Plan, Step};
-use crate::lock;
+use crate::{Access, lock};
 
 /// Dropping the writer stops its blocking work before the next file.
 pub(super) struct Writer {
@@ -23,6 +23,7 @@ pub(super) struct Writer {
 
 struct Directory {
     placer: Placer,
+    access: Access,
     /// The latest file, which the next block may continue.
     file: Option<File>,
     writer: Weak<()>,
@@ -30,11 +31,11 @@ struct Directory {
 
 impl Writer {
     /// Creates the entries that need no block.
-    pub(super) async fn start(root: &Path, plan: Arc<Plan>, env: Env) -> Result<Self, DownloadError> {
+    pub(super) async fn start(root: &Path, plan: Arc<Plan>, access: Access, env: Env) -> Result<Self, DownloadError> {
         let alive = Arc::new(());
         let (root, writer, shared) = (root.to_owned(), Arc::downgrade(&alive), Arc::clone(&plan));
         let start = move || {
-            let mut directory = Directory { placer: Placer::new(&root)?, file: None, writer };
+            let mut directory = Directory { placer: Placer::new(&root)?, access, file: None, writer };
             shared.without_content.iter().try_for_each(|entry| directory.create(entry)).map(|()| directory)
         };
         let directory = Arc::new(Mutex::new(env.blocking(start).await?));
@@ -53,7 +54,7 @@ impl Directory {
         self.check_cancelled()?;
         match kind {
             EntryKind::Directory { mode } => self.placer.directory(path, *mode)?,
-            EntryKind::File { mode, .. } => drop(self.placer.file(path, *mode)?),
+            EntryKind::File { mode, .. } => drop(self.placer.file(path, self.access.mode(*mode))?),
             EntryKind::Link { target } => self.placer.link(path, target)?,
         }
         Ok(())
@@ -64,7 +65,7 @@ impl Directory {
         for piece in &step.pieces {
             self.check_cancelled()?;
             if let Some((path, mode)) = &piece.starts {
-                self.file = Some(self.placer.file(path, *mode)?);
+                self.file = Some(self.placer.file(path, self.access.mode(*mode))?);
             }
             self.file.as_mut().expect("a file's first piece starts it").write_all(&block[piece.range.clone()])?;
             written += piece.range.len() as u64;

@@ -1,5 +1,7 @@
 //! Tests the cache's hits, its bounds, and what happens when a program damages it.
 
+mod lending;
+
 use std::os::unix::fs::symlink;
 use std::path::PathBuf;
 

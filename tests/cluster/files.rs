@@ -13,6 +13,7 @@ mod logs;
 mod lost_forager;
 mod machine;
 mod map_reduce;
+mod read_only;
 mod restore;
 mod revisions;
 mod s3_server;

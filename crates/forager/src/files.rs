@@ -21,18 +21,19 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use antfarm_env::Env;
-use antfarm_model::{Name, Outputs, StoreMarker};
-use antfarm_protocol::session::{Failure, Files as AttemptFiles};
+use antfarm_model::{Outputs, StoreMarker};
+use antfarm_protocol::session::{Failure, Files as AttemptFiles, Task};
 use antfarm_protocol::{AttemptRef, ForagerStore};
-use antfarm_store::{Cache, Store};
+use antfarm_store::{Access, Cache, Store};
 use tokio::sync::mpsc;
 
 use crate::attempt::WorkerBundle;
 use crate::config::{ConfigError, ForagerOptions};
 use crate::error::StartError;
+use crate::process::ProcessMark;
 use archives::{Archives, MAX_ARCHIVES};
 use bundles::Bundles;
-use directories::Directories;
+use directories::{Directories, Survivor};
 pub(crate) use download::DownloadFailure;
 use download::Target;
 use leader::Leader;
@@ -51,8 +52,9 @@ pub(crate) enum FilesEvent {
     Request(Request),
     /// A check of the object store has a new result.
     StoreChecked(ForagerStore),
-    /// An attempt's bundle and inputs are in its private directory, or will never be.
-    Downloaded(AttemptRef, Result<(), DownloadFailure>),
+    /// An attempt's bundle and inputs are in its private directory, or will never be. The number is the size of the
+    /// inputs that were not copied.
+    Downloaded(AttemptRef, Result<u64, DownloadFailure>),
     /// An attempt's outputs are in the store, or the attempt has failed.
     Uploaded(AttemptRef, Result<Outputs, Failure>),
 }
@@ -93,10 +95,10 @@ impl Files {
         events: mpsc::Sender<FilesEvent>,
     ) -> Result<Self, StartError> {
         let archives = Archives::open(root.join("workers"), open.clone());
-        let directories = Directories::open(env, root.join("attempts"), open).await;
+        let cache = Cache::new(root.join("cache"), options.cache.max_bytes.0, options.cache.max_files, env.clone());
+        let directories = Directories::open(env, root.join("attempts"), open, cache.clone()).await;
         let directories =
             directories.map_err(|source| StartError::System { what: "listing the private directories", source })?;
-        let cache = Cache::new(root.join("cache"), options.cache.max_bytes.0, options.cache.max_files, env.clone());
         let context = Context {
             env: env.clone(),
             leader: Leader::new(events.clone()),
@@ -130,7 +132,7 @@ impl Files {
         &mut self,
         attempt: AttemptRef,
         mut files: AttemptFiles,
-        graph: &Name,
+        task: &Task,
         is_persistent: bool,
     ) -> Option<Transfer> {
         let is_ready = is_persistent && self.are_ready_for_worker(&files);
@@ -139,10 +141,31 @@ impl Files {
         if archive.take_if(|archive| archive.is_written()).is_some() {
             files.bundle = None;
         }
-        let directory = (!is_persistent || files.needs_directory()).then(|| self.directories.reserve(attempt));
-        (!is_ready).then(|| {
-            download::start(Arc::clone(&self.context), attempt, files, graph.clone(), Target { directory, archive })
-        })
+        let survivor = if is_persistent { Survivor::Unknown } else { Survivor::None };
+        let directory =
+            (!is_persistent || files.needs_directory()).then(|| self.directories.reserve(attempt, survivor));
+        let access = if task.options.launch.read_only_inputs { Access::ReadOnly } else { Access::Writable };
+        let target = Target { directory, archive, access };
+        (!is_ready).then(|| download::start(Arc::clone(&self.context), attempt, files, task.graph_id.clone(), target))
+    }
+
+    /// Records the size of the attempt's inputs that were not copied.
+    pub(crate) fn set_moved_bytes(&mut self, attempt: &AttemptRef, bytes: u64) {
+        if let Some(directory) = self.directories.in_use(attempt) {
+            directory.moved_bytes = bytes;
+        }
+    }
+
+    /// That size, unless it is zero or an earlier process placed the inputs.
+    pub(crate) fn moved_bytes(&mut self, attempt: &AttemptRef) -> Option<u64> {
+        Some(self.directories.in_use(attempt)?.moved_bytes).filter(|bytes| *bytes > 0)
+    }
+
+    /// Records the process that runs an attempt. A worker outlives the attempt, and may keep its files open.
+    pub(crate) fn process_started(&mut self, attempt: &AttemptRef, process: ProcessMark) {
+        if let Some(directory) = self.directories.in_use(attempt).filter(|it| it.survivor != Survivor::None) {
+            directory.survivor = Survivor::Worker(process);
+        }
     }
 
     /// Whether [`download`](Self::download) has nothing to do for a persistent attempt.
@@ -192,7 +215,7 @@ impl Files {
 
     /// Removes the directory of a download that ended after its attempt, and may have written to it after its removal.
     pub(crate) fn remove_again(&mut self, attempt: &AttemptRef) {
-        self.directories.reserve(*attempt);
+        self.directories.reserve(*attempt, Survivor::None);
         self.directories.release(attempt);
     }
 

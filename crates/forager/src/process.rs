@@ -4,6 +4,7 @@
 //! exited.
 
 mod backoff;
+mod held_files;
 mod leftovers;
 mod mark;
 mod memory;
@@ -16,6 +17,7 @@ mod tree;
 mod worker_tree;
 
 pub(crate) use backoff::Backoff;
+pub(crate) use held_files::held_inodes;
 pub(crate) use leftovers::{Leftover, kill_leftovers};
 pub use mark::{InvalidProcessMark, ProcessMark};
 pub(crate) use memory::TreeMemory;

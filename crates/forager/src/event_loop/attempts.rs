@@ -278,6 +278,7 @@ impl Attempts {
         if let AttemptState::Running(running) = self.table.state_of(&attempt) {
             self.accepted.extend(std::mem::take(&mut running.awaits_start).then_some(attempt));
         }
+        self.files.process_started(&attempt, process);
         if self.table.set_process(&attempt, process) {
             self.recorder.append(&Record::Process { attempt, process })?;
         }
@@ -336,7 +337,7 @@ impl Attempts {
         &mut self,
         attempt: AttemptRef,
         end: End,
-        details: Option<Arc<Details>>,
+        mut details: Option<Arc<Details>>,
         cluster: &mut Cluster,
     ) -> Result<(), StorageError> {
         self.allocations.release(&attempt);
@@ -358,6 +359,9 @@ impl Attempts {
             End::Stopped { cause: StopCause::Cancelled, .. } => Ending::Cancelled { started: true },
             End::Stopped { cause: StopCause::Interrupted, .. } => Ending::Interrupted,
         };
+        if let Some(bytes) = self.files.moved_bytes(&attempt) {
+            Arc::make_mut(details.get_or_insert_default()).moved_input_bytes = Some(bytes);
+        }
         let report = AttemptEnd { attempt, ending, details };
         if report.ending.is_masked() {
             tracing::warn!(%attempt, "masking replaced a secret in a result");

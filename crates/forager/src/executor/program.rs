@@ -83,6 +83,9 @@ pub(crate) fn prepare(program: &Program, job: &Job, result_bytes: usize) -> Resu
         }
     }
     if is_persistent {
+        // Files enter the cache only after a look at what the worker still holds, which needs its pid.
+        start.reports_start |=
+            job.directory.is_some() && (task.options.cache_outputs || task.options.launch.read_only_inputs);
         start.cwd.take_if(|_| job.bundle.is_some());
         start.worker = Some(Box::new(WorkerCall {
             tool: matches!(program, Program::Configured { .. }).then(|| task.tool.clone()),

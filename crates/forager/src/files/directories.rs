@@ -9,8 +9,10 @@ use std::time::Duration;
 
 use antfarm_env::Env;
 use antfarm_protocol::{AttemptRef, MAX_ATTEMPTS};
+use antfarm_store::Cache;
 use tokio::sync::{mpsc, oneshot};
 
+use crate::process::{ProcessMark, held_inodes};
 use crate::remove_tree;
 
 /// The capacity of the queue of removals. A directory that does not fit stays until the next start.
@@ -26,9 +28,27 @@ const FLUSH_TIMEOUT: Duration = Duration::from_secs(2);
 /// Tracks which attempts have a private directory, and removes the directories in the background.
 pub(super) struct Directories {
     parent: PathBuf,
-    in_use: BTreeSet<AttemptRef>,
-    released: Vec<AttemptRef>,
+    in_use: BTreeMap<AttemptRef, InUse>,
+    released: Vec<(PathBuf, Survivor)>,
     removals: mpsc::Sender<Removal>,
+    cache: Cache,
+}
+
+/// What is known about the directory of an open attempt.
+#[derive(Default)]
+pub(super) struct InUse {
+    pub(super) survivor: Survivor,
+    /// The size of the inputs that were not copied.
+    pub(super) moved_bytes: u64,
+}
+
+/// The process that may still hold a directory's files after the attempt.
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+pub(super) enum Survivor {
+    None,
+    Worker(ProcessMark),
+    #[default]
+    Unknown,
 }
 
 /// The place of one attempt's directory.
@@ -38,22 +58,23 @@ pub(super) struct Directory {
 }
 
 enum Removal {
-    Tree(PathBuf),
+    Tree(PathBuf, Survivor),
     /// Replies once all earlier removals are done.
     Flush(oneshot::Sender<()>),
 }
 
 impl Directories {
     /// Keeps the existing directories of the `open` attempts, and starts removing all others.
-    pub(super) async fn open(env: &Env, parent: PathBuf, open: BTreeSet<AttemptRef>) -> io::Result<Self> {
+    pub(super) async fn open(env: &Env, parent: PathBuf, open: BTreeSet<AttemptRef>, cache: Cache) -> io::Result<Self> {
         let (listed, own) = (parent.clone(), env.clone());
         let (in_use, stale) = env.blocking(move || set_aside_stale(&own, &listed, open)).await?;
         let (removals, queue) = mpsc::channel(MAX_REMOVALS);
-        env.spawn(remove_queued(env.clone(), queue));
+        env.spawn(remove_queued(env.clone(), cache.clone(), queue));
         for path in stale {
-            queue_removal(&removals, path);
+            queue_removal(&removals, path, Survivor::Unknown);
         }
-        Ok(Self { parent, in_use, released: Vec::new(), removals })
+        let in_use = in_use.into_iter().map(|attempt| (attempt, InUse::default())).collect();
+        Ok(Self { parent, in_use, released: Vec::new(), removals, cache })
     }
 
     pub(super) fn path(&self, attempt: &AttemptRef) -> PathBuf {
@@ -61,28 +82,35 @@ impl Directories {
     }
 
     pub(super) fn find(&self, attempt: &AttemptRef) -> Option<PathBuf> {
-        self.in_use.contains(attempt).then(|| self.path(attempt))
+        self.in_use.contains_key(attempt).then(|| self.path(attempt))
     }
 
-    pub(super) fn reserve(&mut self, attempt: AttemptRef) -> Directory {
-        self.in_use.insert(attempt);
+    pub(super) fn in_use(&mut self, attempt: &AttemptRef) -> Option<&mut InUse> {
+        self.in_use.get_mut(attempt)
+    }
+
+    pub(super) fn reserve(&mut self, attempt: AttemptRef, survivor: Survivor) -> Directory {
+        self.in_use.insert(attempt, InUse { survivor, moved_bytes: 0 });
         Directory { path: self.path(&attempt), removals: self.removals.clone() }
     }
 
     pub(super) fn release(&mut self, attempt: &AttemptRef) {
-        self.released.extend(self.in_use.take(attempt));
+        let Some(InUse { survivor, .. }) = self.in_use.remove(attempt) else { return };
+        let path = self.path(attempt);
+        self.cache.expect_return(&path);
+        self.released.push((path, survivor));
     }
 
     pub(super) fn remove_released(&mut self) {
-        for attempt in std::mem::take(&mut self.released) {
-            queue_removal(&self.removals, self.path(&attempt));
+        for (path, survivor) in std::mem::take(&mut self.released) {
+            queue_removal(&self.removals, path, survivor);
         }
     }
 
     /// Starts removing other files.
     pub(super) fn remove(&self, paths: Vec<PathBuf>) {
         for path in paths {
-            queue_removal(&self.removals, path);
+            queue_removal(&self.removals, path, Survivor::Unknown);
         }
     }
 
@@ -97,7 +125,7 @@ impl Directories {
 impl Directory {
     /// Starts removing the directory. The program must not have started.
     pub(super) fn discard(self) {
-        queue_removal(&self.removals, self.path);
+        queue_removal(&self.removals, self.path, Survivor::None);
     }
 }
 
@@ -148,28 +176,43 @@ fn set_aside_stale(
     Ok((in_use, stale))
 }
 
-fn queue_removal(removals: &mpsc::Sender<Removal>, path: PathBuf) {
-    if let Err(mpsc::error::TrySendError::Full(_)) = removals.try_send(Removal::Tree(path)) {
+fn queue_removal(removals: &mpsc::Sender<Removal>, path: PathBuf, survivor: Survivor) {
+    if let Err(mpsc::error::TrySendError::Full(_)) = removals.try_send(Removal::Tree(path, survivor)) {
         tracing::warn!("too many private directories await removal; the next start removes the rest");
     }
 }
 
-async fn remove_queued(env: Env, mut queue: mpsc::Receiver<Removal>) {
+async fn remove_queued(env: Env, cache: Cache, mut queue: mpsc::Receiver<Removal>) {
     while let Some(removal) = queue.recv().await {
         match removal {
-            Removal::Tree(path) => remove(&env, path).await,
+            Removal::Tree(path, survivor) => remove(&env, &cache, path, survivor).await,
             Removal::Flush(done) => drop(done),
         }
     }
 }
 
-async fn remove(env: &Env, path: PathBuf) {
+async fn remove(env: &Env, cache: &Cache, path: PathBuf, survivor: Survivor) {
     for tries in 1..=REMOVAL_TRIES {
-        let owned = path.clone();
-        match env.blocking(move || remove_tree::remove(&owned)).await {
+        let (cache, owned) = (cache.clone(), path.clone());
+        match env.blocking(move || take_back_and_remove(&cache, &owned, survivor)).await {
             Ok(()) => return,
             Err(_) if tries < REMOVAL_TRIES => tokio::time::sleep(REMOVAL_PAUSE).await,
             Err(error) => tracing::warn!(path = %path.display(), %error, "cannot remove a private directory"),
         }
     }
+}
+
+/// A file must have lost all its names in the directory before the look at the survivor, which could otherwise open it
+/// afterwards. If it has, the next attempt need not wait for the removal.
+fn take_back_and_remove(cache: &Cache, path: &Path, survivor: Survivor) -> io::Result<()> {
+    let returned = cache.take_back(path);
+    if returned.has_other_names() {
+        remove_tree::remove(path)?;
+    }
+    returned.offer(|| match survivor {
+        Survivor::None => Some(BTreeSet::new()),
+        Survivor::Worker(worker) => held_inodes(worker),
+        Survivor::Unknown => None,
+    });
+    remove_tree::remove(path)
 }

@@ -8,7 +8,7 @@ use antfarm_files::{Bundle, PlaceError, Placer};
 use antfarm_model::Name;
 use antfarm_protocol::session::{Failure, Files};
 use antfarm_protocol::{AttemptRef, FailureKind, InputSource, InputsRead};
-use antfarm_store::{DownloadError, Source};
+use antfarm_store::{Access, DownloadError, Source};
 
 use super::archives::Archive;
 use super::bundles::{self, FetchError};
@@ -35,6 +35,7 @@ pub(super) struct Target {
     pub(super) directory: Option<Directory>,
     /// Takes the bundle instead of the directory.
     pub(super) archive: Option<Arc<Archive>>,
+    pub(super) access: Access,
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -78,7 +79,7 @@ async fn stage(
     target: &Target,
     meter: &Meter,
     cancelled: &mut Cancelled,
-) -> Option<Result<(), StagingError>> {
+) -> Option<Result<u64, StagingError>> {
     let bundle = match unless_cancelled(cancelled, find_bundle(context, files, meter)).await? {
         Ok(bundle) => bundle,
         Err(error) => return Some(Err(error)),
@@ -88,8 +89,8 @@ async fn stage(
     let unpacked = context.env.blocking(move || unpack(bundle.as_deref(), archive.as_deref(), owned.as_deref())).await;
     let inputs = async {
         unpacked?;
-        let Some(path) = path.filter(|_| files.has_inputs) else { return Ok(()) };
-        place_inputs(context, attempt, path, meter).await
+        let Some(path) = path.filter(|_| files.has_inputs) else { return Ok(0) };
+        place_inputs(context, attempt, (path, target.access), meter).await
     };
     unless_cancelled(cancelled, inputs).await
 }
@@ -118,11 +119,18 @@ fn unpack(mut bundle: Option<&Bundle>, archive: Option<&Archive>, path: Option<&
     Ok(())
 }
 
-async fn place_inputs(context: &Context, attempt: AttemptRef, path: &Path, meter: &Meter) -> Result<(), StagingError> {
+/// Returns the size of the inputs that were not copied.
+async fn place_inputs(
+    context: &Context,
+    attempt: AttemptRef,
+    (path, access): (&Path, Access),
+    meter: &Meter,
+) -> Result<u64, StagingError> {
     let sources = read_sources(context, attempt).await?;
     let store = context.store.checked(meter).await?;
     let progress = meter.begin_try();
-    let placed = context.store.while_verified(store.download(&sources, path, &context.cache, &progress)).await;
+    let download = store.download_for(access, &sources, path, &context.cache, &progress);
+    let placed = context.store.while_verified(download).await;
     Ok(placed.ok_or(Mismatch)??)
 }
 

@@ -49,6 +49,8 @@ impl WantedOutputs {
 pub(crate) enum Purpose {
     /// Every pattern must match, and the upload waits for the store without limit.
     Outputs,
+    /// The same, and the large files enter the cache when the attempt has ended.
+    CachedOutputs,
     /// The attempt has failed anyway, so it stores what exists, within a time limit.
     KeepOnFailure,
 }
@@ -68,6 +70,9 @@ pub(super) fn start(
                 Purpose::Outputs => {
                     upload(&context, key, &path, &wanted.patterns, &meter).await.map_err(|error| failure_of(&error))
                 }
+                Purpose::CachedOutputs => upload_and_cache(&context, key, &path, &wanted.patterns, &meter)
+                    .await
+                    .map_err(|error| failure_of(&error)),
                 Purpose::KeepOnFailure => keep(&context, key, path, wanted.patterns, &meter)
                     .await
                     .map_err(|why| failure(FailureKind::BadResult, why)),
@@ -79,6 +84,20 @@ pub(super) fn start(
         }
     });
     transfer
+}
+
+async fn upload_and_cache(
+    context: &Context,
+    key: ObjectKey,
+    path: &Path,
+    patterns: &[FilePattern],
+    meter: &Meter,
+) -> Result<Outputs, UploadError> {
+    let (cache, root, watched) = (context.cache.clone(), path.to_owned(), patterns.to_vec());
+    context.env.blocking(move || cache.watch_outputs(&root, &watched)).await;
+    let outputs = upload(context, key, path, patterns, meter).await?;
+    context.cache.outputs_stored(path, outputs.listing);
+    Ok(outputs)
 }
 
 async fn keep(

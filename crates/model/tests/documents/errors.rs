@@ -73,14 +73,14 @@ fn a_graph_must_be_a_map_with_id_and_nodes() {
     check(
         "id: g\nnodes: {a: }",
         &expect![
-            "2:10: nodes.a: must be a map with tool, args, after, deadline, not_before, timeout, retries, pin, array, for_each, when, run, shell, output, requires, inputs, outputs, if, graph, approval, optional, backoff, description, resources, effects, cost_class, persistent, secrets, keep_on_failure, not null"
+            "2:10: nodes.a: must be a map with tool, args, after, deadline, not_before, timeout, retries, pin, array, for_each, when, run, shell, output, requires, inputs, outputs, if, graph, approval, optional, backoff, description, resources, effects, cost_class, persistent, near_inputs, secrets, keep_on_failure, read_only_inputs, not null"
         ],
     );
     check(
         "id: g\nnodes: [{tool: t}, 3, {id: 4, tool: t}, {id: '', tool: t}, {id: x, tool: t}, {id: x, tool: t}]",
         &expect![[r#"
             2:9: nodes[0]: has no id, which is required for a node in a list
-            2:20: nodes[1]: must be a map with id, tool, args, after, deadline, not_before, timeout, retries, pin, array, for_each, when, run, shell, output, requires, inputs, outputs, if, graph, approval, optional, backoff, description, resources, effects, cost_class, persistent, secrets, keep_on_failure, not a number
+            2:20: nodes[1]: must be a map with id, tool, args, after, deadline, not_before, timeout, retries, pin, array, for_each, when, run, shell, output, requires, inputs, outputs, if, graph, approval, optional, backoff, description, resources, effects, cost_class, persistent, near_inputs, secrets, keep_on_failure, read_only_inputs, not a number
             2:28: nodes[2].id: must be a string; put it in quotes: "4"
             2:46: nodes[3].id: a name must not be empty
             2:83: nodes[5].id: the id "x" is already used by nodes[4]"#]],
@@ -147,7 +147,7 @@ nodes:
             4:58: nodes.b.array.count: must be a whole number, not a string
             5:25: nodes.c.retries: must be a whole number from 0 to 1000, not -1
             5:36: nodes.c.array: is missing the required field count
-            6:6: nodes.d: must be a map with tool, args, after, deadline, not_before, timeout, retries, pin, array, for_each, when, run, shell, output, requires, inputs, outputs, if, graph, approval, optional, backoff, description, resources, effects, cost_class, persistent, secrets, keep_on_failure, not a list"#]],
+            6:6: nodes.d: must be a map with tool, args, after, deadline, not_before, timeout, retries, pin, array, for_each, when, run, shell, output, requires, inputs, outputs, if, graph, approval, optional, backoff, description, resources, effects, cost_class, persistent, near_inputs, secrets, keep_on_failure, read_only_inputs, not a list"#]],
     );
 }
 

@@ -152,3 +152,19 @@ fn likely_mistakes_in_inputs_and_outputs_get_a_warning() {
         nodes.c.outputs: variables in "part-$ANTFARM_INDEX" are not expanded; use a glob or a fixed name
         nodes.a.tool: the built-in tool echo cannot use inputs or outputs; use run"#]].assert_eq(&mistakes.into_iter().chain([built_in]).map(warnings).collect::<Vec<_>>().join("\n"));
 }
+
+#[test]
+fn the_options_for_inputs_follow_defaults_and_change_the_digest_only_if_they_are_true() {
+    let graph = crate::flow::read(
+        "{id: g, defaults: {read_only_inputs: true, near_inputs: true}, nodes: {a: {run: x}, b: {tool: t},
+            c: {run: x, read_only_inputs: false, near_inputs: false}, d: {approval: {prompt: p}}}}",
+    );
+    let options = graph.nodes.iter().map(|node| node.options.as_deref().cloned().unwrap_or_default());
+    let set: Vec<_> = options.map(|it| (it.launch.read_only_inputs, it.near_inputs)).collect();
+    assert_eq!(set, [(true, true), (false, true), (false, false), (false, false)]);
+
+    let digest = |field| crate::flow::read(&format!("{{id: g, nodes: {{a: {{run: x, {field}}}}}}}")).digest();
+    let fields = ["", "near_inputs: false", "read_only_inputs: false", "near_inputs: true", "read_only_inputs: true"];
+    let digests = fields.map(digest);
+    assert_eq!(digests.map(|it| digests.iter().position(|other| *other == it)), [0, 0, 0, 3, 4].map(Some));
+}

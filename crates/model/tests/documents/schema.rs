@@ -78,12 +78,15 @@ fn the_schema_accepts_valid_nodes_and_rejects_invalid_ones() {
         "{tool: t, requires: {gpu: a100, cuda: '12'}}",
         "{run: make, inputs: b, outputs: out/}",
         "{run: make, secrets: [DB_PASSWORD, _2]}",
+        "{run: make, read_only_inputs: true, near_inputs: true}",
+        "{tool: t, near_inputs: true}",
         "{if: item > 1, for_each: [1], graph: {result: {$ref: b}, nodes: {b: {approval: {prompt: p}}}}}",
         "{run: make, inputs: {in.txt: b/out.txt}, outputs: [a, {$param: p}]}",
         "{run: make, inputs: [b, {all: c}], outputs: {$param: p}}",
     ];
     let invalid = [
         "{tool: t, secrets: [A]}",
+        "{tool: t, read_only_inputs: true}",
         "{run: make, secrets: {A: b}}",
         "{run: make, secrets: [{$param: p}]}",
         "{}",

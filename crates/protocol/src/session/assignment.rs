@@ -70,6 +70,9 @@ pub struct Options {
     pub resources: Option<Resources>,
     #[serde(flatten)]
     pub launch: LaunchOptions,
+    /// Whether the forager should keep the stored outputs in its cache. A released forager does without.
+    #[serde(skip_serializing_if = "is_default")]
+    pub cache_outputs: bool,
     /// Whether the command's arguments are `null`, and stand for those that the session has sent in parts. The decoder
     /// puts them in, and clears this.
     #[serde(skip_serializing_if = "is_default")]

@@ -119,6 +119,9 @@ pub struct Details {
     /// Why it has stored none.
     #[serde(skip_serializing_if = "is_default")]
     pub keep_error: Option<String>,
+    /// The size of the inputs that the forager moved from its cache without a copy.
+    #[serde(skip_serializing_if = "is_default")]
+    pub moved_input_bytes: Option<u64>,
     /// What a newer forager has journaled or sent.
     #[serde(flatten)]
     pub unknown: UnknownFields,

@@ -112,6 +112,7 @@ fn task(state: &State, graph: &GraphRecord, id: InstanceId, args: JsonText) -> O
             files: task_files::of_node(state, shape, node),
             resources: shape.request(node),
             launch: shape.options(node).launch.clone(),
+            cache_outputs: shape.caches_outputs(node),
             ..Options::default()
         },
     }))

@@ -9,7 +9,7 @@ use antfarm_storage::StorageError;
 
 use super::Attempts;
 use crate::event_loop::cluster::Cluster;
-use crate::event_loop::table::{Staged, Upload};
+use crate::event_loop::table::{Running, Staged, Upload};
 use crate::files::{DownloadFailure, Files, Purpose, WantedOutputs};
 use crate::journal::Record;
 
@@ -29,8 +29,7 @@ impl Attempts {
     pub(super) fn take_slot(&mut self, assign: Assignment) -> Result<(), StorageError> {
         let Some(files) = self.tools.files_of(&assign.task).cloned() else { return self.start(assign, None, self.now) };
         let outputs = WantedOutputs::of(&files).map(Box::new);
-        let download =
-            self.files.download(assign.attempt, files, &assign.task.graph_id, self.tools.is_persistent(&assign.task));
+        let download = self.files.download(assign.attempt, files, &assign.task, self.tools.is_persistent(&assign.task));
         if download.is_none() {
             return self.start(assign, outputs, self.now);
         }
@@ -41,7 +40,7 @@ impl Attempts {
     pub(in crate::event_loop) fn downloaded(
         &mut self,
         attempt: AttemptRef,
-        result: Result<(), DownloadFailure>,
+        result: Result<u64, DownloadFailure>,
         cluster: &mut Cluster,
     ) -> Result<(), StorageError> {
         if !self.table.end_download(&attempt) {
@@ -49,7 +48,10 @@ impl Attempts {
             return Ok(());
         }
         match result {
-            Ok(()) => Ok(()),
+            Ok(moved_bytes) => {
+                self.files.set_moved_bytes(&attempt, moved_bytes);
+                Ok(())
+            }
             Err(DownloadFailure::Failed(failure)) => self.close_unstarted(attempt, Ending::Failed(failure), cluster),
             Err(DownloadFailure::WrongStore) => self.close_unstarted(attempt, Ending::Returned, cluster),
         }
@@ -76,8 +78,10 @@ impl Attempts {
     }
 
     pub(super) fn begin_upload(&mut self, success @ AttemptEnd { attempt, .. }: AttemptEnd) {
-        if let Some(outputs) = self.table.find(&attempt).and_then(|running| running.outputs.as_deref()) {
-            let transfer = self.files.upload(attempt, outputs.clone(), Purpose::Outputs);
+        if let Some(Running { outputs: Some(outputs), assign, .. }) = self.table.find(&attempt) {
+            let should_cache = assign.as_ref().is_some_and(|assign| assign.task.options.cache_outputs);
+            let purpose = if should_cache { Purpose::CachedOutputs } else { Purpose::Outputs };
+            let transfer = self.files.upload(attempt, WantedOutputs::clone(outputs), purpose);
             self.table.begin_upload(&attempt, Upload { end: success, transfer });
         }
     }

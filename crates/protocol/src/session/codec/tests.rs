@@ -156,6 +156,19 @@ fn level_4_messages_match_their_documented_bytes_and_are_rejected_below_it() {
 }
 
 #[test]
+fn a_released_forager_does_without_cached_outputs_but_cannot_obey_read_only_inputs() {
+    let cached = assignment("t", "1", Options { cache_outputs: true, ..all_options() });
+    assert_eq!(cached.unsupported_at(at(3).level), None);
+    let sent = [cached.into()];
+    assert_eq!(at_forager(at(3), &collect(at(3).to_forager(&sent))), [assignment("t", "1", all_options()).into()]);
+    assert_eq!(at_forager(at(4), &collect(at(4).to_forager(&sent))), sent);
+
+    let launch = antfarm_model::LaunchOptions { read_only_inputs: true, ..Default::default() };
+    let read_only = assignment("t", "1", Options { launch, ..all_options() });
+    assert_eq!([3, 4].map(|level| read_only.unsupported_at(at(level).level).is_some()), [true, false]);
+}
+
+#[test]
 fn an_array_stays_a_range_and_shares_one_task() {
     for options in [Options::default(), all_options()] {
         let first = assignment("t", "[1]", options);
@@ -257,7 +270,7 @@ fn an_older_forager_is_not_sent_what_it_cannot_obey() {
                 SHELL_TOOL,
                 r#"{"run":"a"}"#,
                 Options {
-                    launch: antfarm_model::LaunchOptions { secrets, keep_on_failure: Vec::new() },
+                    launch: antfarm_model::LaunchOptions { secrets, ..Default::default() },
                     ..Options::default()
                 },
             ),

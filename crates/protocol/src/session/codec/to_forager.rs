@@ -42,7 +42,16 @@ impl Assignment {
     /// careful course. A pure attempt needs no key, and a tool runs without a bundle that it may not receive.
     pub fn unsupported_at(&self, level: ProtocolLevel) -> Option<&'static str> {
         let Task { effects, command, options, .. } = &*self.task;
-        let Options { grace_ms: _, accept: _, files, resources, launch, transferred_args: _, unknown: _ } = options;
+        let Options {
+            grace_ms: _,
+            accept: _,
+            files,
+            resources,
+            launch,
+            cache_outputs: _,
+            transferred_args: _,
+            unknown: _,
+        } = options;
         let needs_files = match command {
             Command::Tool(_) => files.as_ref().is_some_and(Files::needs_directory),
             Command::Script(_) => files.is_some(),

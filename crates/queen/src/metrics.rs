@@ -71,6 +71,7 @@ struct Counters {
     tolerated: IntCounter,
     output_bytes: IntCounter,
     kept_bytes: IntCounter,
+    moved_bytes: IntCounter,
     deleted_objects: IntCounter,
     deleted_bytes: IntCounter,
     archived: IntCounterVec,
@@ -147,6 +148,10 @@ impl Default for Counters {
             tolerated: counter("antfarm_tolerated_failures_total", "Optional instances that failed or expired."),
             output_bytes: counter("antfarm_output_bytes_total", "Size of the committed output files, in bytes."),
             kept_bytes: counter("antfarm_kept_file_bytes_total", "Size of the files that failed attempts kept."),
+            moved_bytes: counter(
+                "antfarm_moved_input_bytes_total",
+                "Size of the inputs that attempts got without a copy.",
+            ),
             deleted_objects: counter("antfarm_store_deleted_objects_total", "Objects deleted from the store."),
             deleted_bytes: counter("antfarm_store_deleted_bytes_total", "Size of the deleted objects, in bytes."),
             backup_failures: counter("antfarm_backup_failures_total", "Failed tries to take or delete a backup."),
@@ -262,6 +267,10 @@ impl Metrics {
 
     pub(crate) fn files_kept(&self, bytes: u64) {
         self.0.kept_bytes.inc_by(bytes);
+    }
+
+    pub(crate) fn inputs_moved(&self, bytes: u64) {
+        self.0.moved_bytes.inc_by(bytes);
     }
 
     /// Counts objects that this queen deleted from the store.

@@ -64,6 +64,9 @@ pub struct AttemptDetails {
     /// Why a failed attempt has stored no files for `keep_on_failure`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub keep_error: Option<String>,
+    /// The size of the inputs that the forager moved from its cache without a copy; omitted if it is 0.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub moved_input_bytes: Option<u64>,
 }
 
 impl Attempt {

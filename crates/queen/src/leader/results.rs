@@ -77,6 +77,13 @@ impl ResultTracker {
 
     /// Keeps an attempt's details for the next entry, unless this repeats a report or the state has no use for them.
     pub(super) fn record_details(&mut self, context: &Context, forager: ForagerNo, id: AttemptId, details: &Details) {
+        // Counted apart from the rest, because the short attempts of workers have no usage.
+        if let Some(bytes) = details.moved_input_bytes
+            && !self.uncommitted.contains_key(&(forager, id))
+            && context.read(|state| state.holder(&id) == Some(forager))
+        {
+            context.shared.metrics.inputs_moved(bytes);
+        }
         let observed = |state: &State| {
             let (_, instance) = state.instance(id.instance)?;
             let usage =

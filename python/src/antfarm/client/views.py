@@ -82,6 +82,7 @@ class DecidedView(TypedDict):
 class AttemptDetails(TypedDict):
     exit_code: NotRequired[int | None]
     keep_error: NotRequired[str | None]
+    moved_input_bytes: NotRequired[int | None]
     signal: NotRequired[int | None]
 
 

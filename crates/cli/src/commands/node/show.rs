@@ -166,7 +166,9 @@ fn listing(page: &AttemptList, usages: &[AttemptUsage]) -> String {
     let notes: String = page
         .attempts
         .iter()
-        .flat_map(|attempt| [revision(attempt), decision(attempt), masking(attempt), kept_files(attempt)])
+        .flat_map(|attempt| {
+            [revision(attempt), decision(attempt), masking(attempt), moved_inputs(attempt), kept_files(attempt)]
+        })
         .flatten()
         .collect();
     format!("\n{older}{}{notes}", table.render())
@@ -175,6 +177,11 @@ fn listing(page: &AttemptList, usages: &[AttemptUsage]) -> String {
 fn revision(attempt: &Attempt) -> Option<String> {
     let (Revision { number, by, at, .. }, fence) = (attempt.revision.as_ref()?, attempt.fence);
     Some(format!("the attempt with fencing token {fence} ran revision {number}, which {by} made at {at}\n"))
+}
+
+fn moved_inputs(attempt: &Attempt) -> Option<String> {
+    let size = crate::output::words::bytes(attempt.details.as_ref()?.moved_input_bytes?);
+    Some(format!("the attempt with fencing token {} got {size} of inputs without a copy\n", attempt.fence))
 }
 
 fn kept_files(attempt: &Attempt) -> Option<String> {

@@ -95,6 +95,7 @@ pub(crate) async fn show(
     api.explain_transfer(instance, &explained.reason, &mut view);
     api.explain_lost_input(&id, instance, &explained.reason, &mut view);
     api.explain_memory_kill(instance, &mut view);
+    explain_read_only_inputs(&api, instance, &mut view);
     if is_masked && state == InstanceState::Succeeded {
         view.explanation += MASKED;
         view.change = Some(AVOID_MASKING.to_owned());
@@ -116,6 +117,18 @@ pub(crate) async fn show(
         view.change = view.change.map(|_| ARCHIVED.to_owned());
     }
     Ok(Json(view))
+}
+
+/// A program that writes to a read-only input gets an error that does not name the option.
+fn explain_read_only_inputs(api: &Api, id: InstanceId, view: &mut ExplanationView) {
+    let was_denied = api.shared.replica.read(|state| {
+        let (graph, instance) = state.instance(id)?;
+        let message = instance.closed.last()?.message.as_ref().filter(|_| instance.result().is_none())?;
+        Some(graph.shape().options(id.node).launch.read_only_inputs && message.contains("Permission denied"))
+    });
+    if was_denied == Some(true) {
+        view.explanation += "\nthe node has `read_only_inputs`; if its program writes to an input, set that to false";
+    }
 }
 
 /// The state knows a forager with a full disk only as draining, which `forager undrain` would not change.

@@ -10,7 +10,7 @@ import { Loaded, Message } from "../components/feedback";
 import { Json, parseExact } from "../components/json";
 import { Facts, Table, Tags } from "../components/layout";
 import { Badge, shownState, tone } from "../components/state";
-import { count, duration, time, words } from "../format";
+import { bytes, count, duration, time, words } from "../format";
 import { Retry } from "../graphs/actions";
 import { SubGraph } from "../graphs/sub-graph";
 import { AttemptUsage, NodeResources } from "../resources";
@@ -195,6 +195,9 @@ function Instance({ graph, node, everyMs }: { graph: Graph; node: Node; everyMs:
               fence={shown.fence}
               outputs={shown.kept}
             />
+          )}
+          {shown.details?.moved_input_bytes != null && (
+            <p class="muted">The attempt got {bytes(shown.details.moved_input_bytes)} of inputs without a copy.</p>
           )}
           {shown.details?.keep_error && <p class="muted">The attempt kept no files: {shown.details.keep_error}</p>}
           <h3>Log of attempt {older + attempts.indexOf(shown) + 1}</h3>

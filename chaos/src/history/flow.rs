@@ -18,6 +18,9 @@ pub(crate) struct GraphFlow {
     /// Whether the graph has `on_cancel: cleanup`.
     pub(crate) cleans_up: bool,
     pub(crate) max_parallel: Option<u32>,
+    /// Whether the graph's `defaults` have `near_inputs`.
+    #[serde(default)]
+    pub(crate) near_inputs: bool,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]

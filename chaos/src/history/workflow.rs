@@ -201,6 +201,9 @@ impl Workflow {
         if self.flow.is_some_and(|flow| flow.cleans_up) {
             document["on_cancel"] = "cleanup".into();
         }
+        if self.flow.is_some_and(|flow| flow.near_inputs) {
+            document["defaults"] = json!({"near_inputs": true});
+        }
         if let Some(most) = self.flow.and_then(|flow| flow.max_parallel) {
             document["max_parallel"] = most.into();
         }

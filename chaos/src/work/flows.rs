@@ -49,7 +49,8 @@ pub(super) fn flow(id: String, setup: FlowSetup, random: &mut Random) -> Workflo
         vary_joins(&mut workflow, &mut Random::with_name(random.clone().next(), "joins"));
     }
     let max_parallel = has_limits.then(|| choose(&[2, 3], random));
-    Workflow { id, flow: Some(GraphFlow { cleans_up: random.percent(50), max_parallel }), ..workflow }
+    let near_inputs = setup.has_level_4 && Random::with_name(random.clone().next(), "near").percent(50);
+    Workflow { id, flow: Some(GraphFlow { cleans_up: random.percent(50), max_parallel, near_inputs }), ..workflow }
 }
 
 /// Gives half of the joins `when: any_succeeded`, and some of those the start of their branch as a second dependency.

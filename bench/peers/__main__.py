@@ -17,6 +17,7 @@ MAX_SETTLE_MS = 5000
 SYSTEMS: dict[str, tuple[list[str], dict[str, int]]] = {
     "ray": (FUNCTIONS, {"tasks": 5000, "runs": 3, "trials": 300}),
     "python": (SHAPES, {"tasks": 10_000, "runs": 3, "workers": 1, "slots": 2}),
+    "arrays": (["all", "small_chains", "large_chains", "readers"], {"runs": 3}),
     "dask": (FUNCTIONS, {"tasks": 3000, "runs": 3, "trials": 300}),
     "celery": (FUNCTIONS, {"tasks": 5000, "runs": 3, "trials": 300}),
     "hyperqueue": (["program"], {"tasks": 3000, "runs": 3, "workers": 3, "slots": 8}),

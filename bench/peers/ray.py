@@ -26,7 +26,7 @@ def measure(options: Namespace) -> Result:
     return {"version": ray.__version__, **result}
 
 
-def start_ray() -> Any:
+def start_ray(object_store_bytes: int = 256 << 20) -> Any:
     # The second variable makes Ray use loopback without looking up a route to a public address.
     os.environ.update(RAY_USAGE_STATS_ENABLED="0", RAY_ENABLE_WINDOWS_OR_OSX_CLUSTER="0")
     # Without this file in HOME, Ray queries cloud metadata services even when usage statistics are off.
@@ -38,6 +38,6 @@ def start_ray() -> Any:
         include_dashboard=False,
         log_to_driver=False,
         logging_level="error",
-        object_store_memory=256 << 20,
+        object_store_memory=object_store_bytes,
     )
     return ray

@@ -1,0 +1,158 @@
+"""Tasks that pass arrays: Antfarm with and without its options for inputs, Ray and a bare loop, in rotating order."""
+
+import itertools
+import multiprocessing
+import os
+import statistics
+import time
+from argparse import Namespace
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass
+from functools import partial
+from multiprocessing.pool import Pool
+from pathlib import Path
+from subprocess import check_output
+from typing import Any
+from urllib.request import urlopen
+
+from blake3 import blake3  # type: ignore[import-not-found]
+
+from antfarm import Client, Graph, dev, task
+from antfarm.local import find_binary
+
+from .array_tasks import (
+    Array,
+    add_one,
+    add_one_to_file,
+    element,
+    element_of_file,
+    generate,
+    generate_file,
+)
+from .ray import CPUS, start_ray
+from .timing import Result
+
+TASKS: list[Any] = [task(function, effects="pure") for function in (generate_file, add_one_to_file, element_of_file)]
+# The three functions of a workload: the first of a chain, a step, and a reader.
+Functions = Sequence[Callable[..., Any]]
+
+
+@dataclass(frozen=True)
+class Workload:
+    """Each chain generates an array, adds one to it `steps` times, and ends in `readers` tasks that read an element."""
+
+    chains: int
+    array_bytes: int
+    steps: int
+    readers: int
+
+    def calls(self, functions: Functions, seeds: list[int]) -> list[Any]:
+        """Calls the first task of every chain, then the second of every chain, and so on."""
+        first, step, last = functions
+        arrays = [first(seed, self.array_bytes // 8) for seed in seeds]
+        for _ in range(self.steps):
+            arrays = [step(array) for array in arrays]
+        return [last(array, index) for array in arrays for index in range(self.readers)]
+
+    def expected(self, seeds: list[int]) -> list[float]:
+        return self.calls([lambda seed, _: generate(seed, self.readers), add_one, element], seeds)
+
+
+WORKLOADS = {
+    "small_chains": Workload(chains=100, array_bytes=200_000, steps=4, readers=1),
+    "large_chains": Workload(chains=8, array_bytes=20_000_000, steps=4, readers=1),
+    "readers": Workload(chains=1, array_bytes=100_000_000, steps=0, readers=100),
+}
+
+# Takes one seed for each chain, and returns the readers' results.
+Contender = Callable[[Workload, list[int]], list[float]]
+
+# No two runs have the same content, so none finds its inputs in a cache.
+SEEDS = itertools.count()
+
+
+def measure(options: Namespace) -> Result:
+    with multiprocessing.get_context("fork").Pool(CPUS) as pool:
+        ray = start_ray(object_store_bytes=2 << 30)
+        remote = [ray.remote(function).remote for function in (generate, add_one, element)]
+        result: Result = {
+            "antfarm": check_output([find_binary(), "--version"], text=True).split()[1],
+            "ray": ray.__version__,
+            "runs": options.runs,
+        }
+        with dev(queens=3, foragers=CPUS, slots=1, dir=Path("antfarm-data")) as cluster:
+            contenders: dict[str, Contender] = {
+                "copies": partial(on_antfarm, cluster.client, False),
+                "options": partial(on_antfarm, cluster.client, True),
+                "ray": lambda workload, seeds: list(ray.get(workload.calls(remote, seeds))),
+                "bare": partial(on_bare_loop, pool),
+            }
+            for name in WORKLOADS if options.measurement == "all" else [options.measurement]:
+                before = moved_bytes(cluster.client)
+                summary = compare(WORKLOADS[name], contenders, options.runs)
+                share = (moved_bytes(cluster.client) - before) / input_bytes(WORKLOADS[name], options.runs + 1)
+                result[name] = {**summary, "moved_share": round(share, 2)}
+        ray.shutdown()
+    return result
+
+
+def on_antfarm(client: Client, has_options: bool, workload: Workload, seeds: list[int]) -> list[float]:
+    with Graph("arrays", defaults={"read_only_inputs": has_options, "near_inputs": has_options}) as graph:
+        ends = workload.calls(TASKS, seeds)
+    return graph.run(client=client, progress=False).result(ends)
+
+
+def on_bare_loop(pool: Pool, workload: Workload, seeds: list[int]) -> list[float]:
+    return [result for results in pool.map(partial(bare_chain, workload), seeds) for result in results]
+
+
+def bare_chain(workload: Workload, seed: int) -> list[float]:
+    """Keeps the arrays in memory, and makes each one durable before the next step."""
+    numbers = itertools.count()
+
+    def durable(array: Array) -> Array:
+        content = memoryview(array).cast("B")
+        blake3(content).digest()
+        with open(f"bare-{seed}-{next(numbers)}", "wb") as file:
+            file.write(content)
+            file.flush()
+            os.fsync(file.fileno())
+        directory = os.open(".", os.O_RDONLY)
+        os.fsync(directory)
+        os.close(directory)
+        return array
+
+    first, step = (lambda *args: durable(generate(*args))), (lambda array: durable(add_one(array)))
+    return workload.calls([first, step, element], [seed])
+
+
+def compare(workload: Workload, contenders: dict[str, Contender], runs: int) -> Result:
+    """The first round warms up, and is not counted."""
+    names, durations = list(contenders), {name: list[float]() for name in contenders}
+    for number in range(runs + 1):
+        first = number % len(names)
+        for name in names[first:] + names[:first]:
+            seeds = list(itertools.islice(SEEDS, workload.chains))
+            os.sync()  # Otherwise one contender's writes delay the next one's syncs.
+            started = time.monotonic()
+            results = contenders[name](workload, seeds)
+            durations[name].append(time.monotonic() - started)
+            if results != workload.expected(seeds):
+                raise RuntimeError(f"wrong results from {name}")
+    return {name: spread(samples[1:]) for name, samples in durations.items()}
+
+
+def spread(samples: list[float]) -> dict[str, float]:
+    figures = {"median_s": statistics.median(samples), "min_s": min(samples), "max_s": max(samples)}
+    return {name: round(value, 3) for name, value in figures.items()}
+
+
+def input_bytes(workload: Workload, runs: int) -> int:
+    return runs * workload.chains * (workload.steps + workload.readers) * workload.array_bytes
+
+
+def moved_bytes(client: Client) -> int:
+    """The size of all inputs that were not copied. Only a leader counts them."""
+    pages = [urlopen(f"{server}/metrics").read().decode() for server in client.servers]
+    lines = [line.split() for page in pages for line in page.splitlines()]
+    return sum(int(line[1]) for line in lines if line and line[0] == "antfarm_moved_input_bytes_total")

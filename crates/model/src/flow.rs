@@ -19,6 +19,7 @@ pub enum OnCancel {
 
 /// The fields that few nodes set. A node has this value only if one of them differs from its default.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
+#[expect(clippy::struct_excessive_bools, reason = "each is an independent field of the document")]
 pub struct NodeOptions {
     /// A text for people.
     pub description: Option<Arc<str>>,

@@ -106,7 +106,7 @@ impl Watched {
         loop {
             match events.next() {
                 Ok(event) if !event.events().contains(ReadFlags::QUEUE_OVERFLOW) => {
-                    drop(self.files.remove(&event.wd()))
+                    self.files.remove(&event.wd());
                 }
                 Err(Errno::AGAIN) => return,
                 // Events are lost, so any file may have changed.

@@ -104,7 +104,9 @@ async fn a_file_that_a_reader_changed_or_can_still_reach_is_not_passed_on() {
         &|file| drop(open_for_writing(file)),
         &|file| fs::hard_link(file, outside.path().join("link")).expect("a link"),
         &|file| {
-            fs::rename(file, file.with_extension("old")).and_then(|()| fs::write(file, noise(2, SIZE))).expect("a file")
+            fs::rename(file, file.with_extension("old"))
+                .and_then(|()| fs::write(file, noise(2, SIZE)))
+                .expect("a file");
         },
         &|file| {
             let elsewhere = outside.path().join("d");

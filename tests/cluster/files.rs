@@ -15,6 +15,7 @@ mod lost_forager;
 mod machine;
 mod map_reduce;
 mod moved_store;
+mod read_only;
 mod request_metrics;
 mod restore;
 mod revisions;

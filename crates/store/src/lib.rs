@@ -35,6 +35,8 @@ pub use backend::{
 #[doc(hidden)]
 pub use backups::WrittenPart;
 pub use backups::{BackupId, BackupReceipt, ListedBackup, Receipt};
+#[doc(hidden)]
+pub use cache::{Access, Returned};
 pub use cache::{Cache, Space};
 pub use config::{ConfigError, StoreConfig};
 pub use download::{DownloadError, Source};

@@ -6,6 +6,7 @@ mod expiry;
 mod formats;
 mod histories;
 mod inputs;
+mod near_inputs;
 mod outputs;
 mod placement;
 mod restores;

@@ -78,7 +78,9 @@ impl Files {
             self.unannounced.extend(sessions.iter().map(|session| session.forager));
         }
         if before.map(StoreMarker::first) != marker.map(StoreMarker::first) {
-            self.reports.lock().foragers.values_mut().for_each(|report| report.store = None);
+            let mut reports = self.reports.lock();
+            reports.incomplete = None;
+            reports.foragers.values_mut().for_each(|report| report.store = None);
         }
     }
 

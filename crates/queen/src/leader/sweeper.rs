@@ -99,7 +99,7 @@ pub(super) async fn run(shared: &Shared, store: &Store, hints: &Hints, reports: 
     let full_interval = RECHECK_AFTER;
     let mut sweeper =
         Sweeper { shared, store, hints, due, full_at, full_interval, examined_from, list_at, pages, incomplete };
-    let mut pause = MIN_PAUSE;
+    let (mut pause, mut adopted) = (MIN_PAUSE, None);
     loop {
         sleep(pause).await;
         let started_at = shared.env.monotonic();
@@ -109,6 +109,9 @@ pub(super) async fn run(shared: &Shared, store: &Store, hints: &Hints, reports: 
             (reports.lock().sweep_error, pause) = (None, MIN_PAUSE);
             continue;
         };
+        if adopted.replace(marker.first()) != Some(marker.first()) {
+            sweeper.incomplete.clear();
+        }
         let error = sweeper.sweep(marker).await.err();
         let incomplete = sweeper.count_incomplete();
         reports.lock().incomplete = incomplete;

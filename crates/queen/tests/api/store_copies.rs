@@ -84,6 +84,7 @@ async fn a_current_copy_that_lacks_outputs_raises_an_alarm_until_they_are_copied
 
         if is_given_up {
             cluster.client().adopt_store().await.expect("it is writable");
+            assert_eq!(cluster.client().check_store().await.expect("it responds").status(), StoreStatus::Same);
         } else {
             copy(&live, &other, |key| key.contains("/graphs/")).await;
         }

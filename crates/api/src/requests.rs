@@ -217,7 +217,7 @@ pub struct StoreQuery {
 #[serde(deny_unknown_fields, default)]
 #[non_exhaustive]
 pub struct AdoptQuery {
-    /// Adopts the leader's store even if other queens or foragers still see the cluster's.
+    /// Adopts the leader's store even if other queens or foragers still see the cluster's, or it is an incomplete copy.
     #[cfg_attr(test, param(required = false))]
     pub force: bool,
 }

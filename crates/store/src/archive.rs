@@ -152,6 +152,12 @@ impl Archive {
 }
 
 impl Store {
+    /// Stores a committed head under the cluster that wrote it.
+    #[doc(hidden)]
+    pub async fn publish_head(&self, series: Series, head: BatchId) -> Result<(), StoreError> {
+        self.put(&keys::head(head.namespace, series), Cursor { page: head, skipped: 0 }.to_string().into()).await
+    }
+
     /// The head that a cluster has published, if it is readable. It was committed, but may not be the latest.
     pub async fn archive_head(&self, namespace: Namespace, series: Series) -> Result<Option<BatchId>, StoreError> {
         let object = self.get(&keys::head(namespace, series), None, Cursor::MAX_BYTES).await?;

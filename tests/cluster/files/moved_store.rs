@@ -83,7 +83,13 @@ fn a_store_is_moved_under_load_without_losing_an_output_or_repeating_a_program()
     fs::write(&gate, "").expect("it is writable");
     wait_for_file(&ended);
     submit("true");
+    wait_until("all queens to report their new store", GRAPH_TIMEOUT, || {
+        ensure!(!preview().contains("still seen by"), "{}", preview());
+        Ok(())
+    });
     assert!(preview().contains("lacks: the outputs of"), "{}", preview());
+    let refusal = cluster.antfarm(&["store", "adopt"]).exits(4).stderr;
+    assert!(refusal.contains("only a part of the cluster's outputs"), "{refusal}");
     copy(&old, &new);
     assert_eq!(preview(), "the leader's store lacks: nothing\nnothing was changed\n");
     let _ = cluster.antfarm(&["store", "adopt"]).exits(0);

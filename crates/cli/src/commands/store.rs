@@ -83,7 +83,7 @@ fn advice(store: &StoreView) -> &'static str {
     if status == StoreStatus::Unconfigured {
         "`files` works without a store; for `outputs`, set `store.url` on all queens and foragers"
     } else if status == StoreStatus::Different {
-        "correct the leader's `store.url`; if the store was replaced on purpose, run `antfarm store adopt`"
+        "check the leader's `store.url`; if you are moving the store, finish the copy; then run `antfarm store adopt`"
     } else if status == StoreStatus::Same && store.foragers.iter().any(|one| one.status() != StoreStatus::Same) {
         "only foragers whose status is ok get nodes with inputs or outputs; check `[store]` on the others"
     } else {

@@ -53,6 +53,7 @@ async fn a_leader_on_an_outdated_copy_writes_nothing_and_the_preview_counts_a_gr
     submit(&cluster, "{id: two, nodes: {a: {tool: echo, outputs: out}, b: {tool: echo, outputs: out}}}").await;
     let attempts = producer.assignments(2).await;
     producer.succeed(&cluster, attempts[0], one_file).await;
+    wait_for(async || live.keys().into_iter().find(|key| key.ends_with("/heartbeat"))).await;
     copy(&live, &other, |_| true).await;
     producer.succeed(&cluster, attempts[1], one_file).await;
     sleep(INTERVAL).await;
@@ -65,7 +66,13 @@ async fn a_leader_on_an_outdated_copy_writes_nothing_and_the_preview_counts_a_gr
     assert_eq!(other.keys(), copied);
     let lost = async || cluster.client().preview_adoption().await.expect("it responds").lost_graphs;
     assert_eq!(lost().await, 1);
+    let refusal = cluster.client().adopt_store().await.expect_err("it is incomplete");
+    assert!(refusal.to_string().contains("repeat the copy"), "{refusal}");
     copy(&live, &other, |key| !key.contains("/markers/")).await;
+    let block = other.keys().into_iter().find(|key| key.ends_with("/0")).expect("it has outputs");
+    other.put(&block, "r".into()).await.expect("it is available");
+    assert_eq!(lost().await, 1, "a block is truncated");
+    copy(&live, &other, |key| key == block).await;
     assert_eq!(lost().await, 0);
     assert_eq!(cluster.client().adopt_store().await.expect("nobody sees the other").status(), StoreStatus::Same);
 }
@@ -122,4 +129,16 @@ async fn the_marker_is_renewed_only_after_the_upgrade() {
     assert_eq!(current(), Some(first));
     cluster.client().upgrade().await.expect("the queen supports the level");
     wait_for(async || current().filter(|marker: &StoreMarker| marker.supersedes(first))).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_adoption_publishes_the_head_that_a_copy_has_skipped() {
+    let (live, other) = (MemoryBackend::default(), MemoryBackend::default());
+    let mut cluster = Cluster::with_store(1, &live, &[("retention.finished", "1s")]).await;
+    let _producer = produce(&cluster, &live).await;
+    let head = wait_for(async || live.keys().into_iter().find(|key| key.ends_with("graphs.head"))).await;
+    copy(&live, &other, |key| !key.contains("/markers/") && key != head).await;
+    restart_on(&mut cluster, 1, &other).await;
+    cluster.client().adopt_store().await.expect("it is complete");
+    assert_eq!(other.get(&head, None, u64::MAX).await, live.get(&head, None, u64::MAX).await);
 }

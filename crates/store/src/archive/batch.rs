@@ -5,7 +5,7 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 use super::table::Row;
-use super::{Archive, ArchiveError, Cursor, Entry, Page, keys};
+use super::{Archive, ArchiveError, Entry, Page, keys};
 use crate::StoreError;
 
 const BLOCK_BYTES: usize = 8 << 20;
@@ -112,8 +112,7 @@ impl Batch {
         if self.entries.is_empty() {
             return Ok(());
         }
-        let head = Cursor { page: self.id, skipped: 0 }.to_string();
-        self.archive.store.put(&keys::head(self.id.namespace, series), head.into()).await
+        self.archive.store.publish_head(series, self.id).await
     }
 
     /// Deletes the objects of a batch that is certain never to be committed.

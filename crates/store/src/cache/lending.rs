@@ -147,6 +147,7 @@ impl Cache {
             let is_same = |found: std::fs::Metadata| Identity::from(&found) == identity && found.nlink() == 1;
             identity.size == wanted.size
                 && file.metadata().is_ok_and(is_same)
+                && !has_attributes(file)
                 && (access == Access::ReadOnly || has_digest(file, wanted.digest))
         };
         let cached = lock(&self.0.directory).give_up(name);
@@ -227,6 +228,18 @@ impl Drop for Returned {
 impl WholeFile {
     fn matches(&self, file: &WatchedFile) -> bool {
         file.listing == Some(self.listing) && file.listed_as == self.listed_as
+    }
+}
+
+/// Whether the file may have extended attributes that a copy would lack. A security module labels every file.
+fn has_attributes(file: &File) -> bool {
+    let mut names = [0_u8; 256];
+    match rustix::fs::flistxattr(file, &mut names[..]) {
+        Ok(length) => {
+            let is_label = |name: &[u8]| name.is_empty() || name == b"security.selinux";
+            !names[..length].split(|byte| *byte == 0).all(is_label)
+        }
+        Err(error) => error != rustix::io::Errno::NOTSUP,
     }
 }
 

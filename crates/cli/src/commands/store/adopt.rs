@@ -14,7 +14,7 @@ use crate::table;
 ///
 /// Use this after pointing `store.url` at an empty store or a copy on purpose. It writes a new marker there, and copies nothing:
 /// outputs, logs and history that are only in the previous store are gone for this cluster. The command says what that
-/// is, and refuses while other queens or foragers still see the previous store.
+/// is. It refuses while other queens or foragers still see the previous store, and it refuses an incomplete copy.
 ///
 /// Nothing is deleted. To undo it, point `store.url` at the previous store, and adopt that.
 #[derive(Debug, Args)]
@@ -23,7 +23,7 @@ pub(super) struct Adopt {
     /// Print what would be lost, and change nothing
     #[arg(long)]
     dry_run: bool,
-    /// Adopt it even if other queens or foragers still see the cluster's store
+    /// Adopt it even if other queens or foragers still see the cluster's store, or if it is an incomplete copy
     #[arg(long, conflicts_with = "dry_run")]
     force: bool,
 }
@@ -62,7 +62,7 @@ fn describe(adoption: &Adoption) -> String {
             "the leader's store lacks: {}",
             if lost.is_empty() { "nothing".to_owned() } else { lost.join(", ") }
         )),
-        regains_archive.then(|| "it has an earlier archive, which an adoption brings back".to_owned()),
+        regains_archive.then(|| "it has an older archive, which would replace the current one".to_owned()),
         (!seen_by.is_empty()).then(|| format!("the cluster's store is still seen by: {}", seen_by.join(", "))),
     ];
     table::lines(lines.into_iter().flatten())

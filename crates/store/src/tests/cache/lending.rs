@@ -94,7 +94,7 @@ async fn a_file_that_a_reader_changed_or_can_still_reach_is_not_passed_on() {
     let (fixture, content, outside) = (Fixture::new().await, noise(1, SIZE), directory());
     let source = fixture.produce_here(1, &[("d/f", &content)]).await;
     let parent = |file: &Path| file.parent().expect("a parent").to_owned();
-    let changes: [&dyn Fn(&Path); 6] = [
+    let changes: [&dyn Fn(&Path); 7] = [
         &|file| {
             let (before, opened) = (fs::metadata(file).and_then(|it| it.modified()), open_for_writing(file));
             opened.write_all_at(b"x", 5).and_then(|()| opened.set_modified(before?)).expect("it is writable");
@@ -102,6 +102,13 @@ async fn a_file_that_a_reader_changed_or_can_still_reach_is_not_passed_on() {
         &|file| open_for_writing(file).set_len(1).expect("it is writable"),
         // A write through a mapping is seen only as this.
         &|file| drop(open_for_writing(file)),
+        &|file| {
+            fs::set_permissions(file, Permissions::from_mode(0o600)).expect("it is our own");
+            // On a file system without extended attributes, another change takes their place.
+            if rustix::fs::setxattr(file, "user.a", b"b", rustix::fs::XattrFlags::empty()).is_err() {
+                drop(open_for_writing(file));
+            }
+        },
         &|file| fs::hard_link(file, outside.path().join("link")).expect("a link"),
         &|file| {
             fs::rename(file, file.with_extension("old"))

@@ -4,31 +4,31 @@
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
-use std::future::ready;
+use std::sync::Arc;
 
 use antfarm_api::requests::{AdoptQuery, NoQuery};
 use antfarm_api::view;
 use antfarm_api::views::{Adoption, StoreView};
-use antfarm_model::{BatchId, Series, StoreMarker};
+use antfarm_model::{BatchId, Namespace, Outputs, Series, StoreMarker};
 use antfarm_protocol::StoreStatus;
 use antfarm_replication::health;
-use antfarm_scheduler::{ArchiveCommand, FilesCommand, State};
-use antfarm_store::{Archive, ArchiveError};
+use antfarm_scheduler::{ArchiveCommand, FilesCommand, GraphRecord, State};
+use antfarm_store::{Archive, ArchiveError, Store};
 use axum::Json;
-use futures_util::{StreamExt as _, TryStreamExt as _, stream};
+use futures_util::{FutureExt as _, StreamExt as _, TryFutureExt as _, TryStreamExt as _, stream};
 
 use crate::api::Api;
 use crate::api::http::extract::Params;
 use crate::api::http::problem::{Kind, Problem};
-use crate::store::Comparison;
 
 /// The most processes that a refusal names.
 const MAX_NAMED: usize = 5;
 
-/// The most graphs whose attempts a preview lists. Those that are open or ended last come first.
+/// The most graphs whose attempts a preview lists, and the most attempts whose objects it lists. Graphs that are open or
+/// ended last come first.
 const MAX_COMPARED: usize = 1_024;
 
-const CONCURRENT_GRAPHS: usize = 32;
+const CONCURRENT_LISTS: usize = 32;
 
 /// A change of the archive's head.
 struct Move {
@@ -59,6 +59,7 @@ pub(crate) async fn post(api: Api, Params(query): Params<AdoptQuery>) -> Result<
         let (store, namespace) = api.own_store().await?;
         if !query.force {
             refuse_if_seen(&api.others_with_the_store().await, store.url())?;
+            api.refuse_incomplete_copy(store, namespace).await?;
         }
         let (replaces, fence) =
             api.shared.replica.read(|state| (state.store_marker(), state.fence(state.applied().index)));
@@ -69,6 +70,12 @@ pub(crate) async fn post(api: Api, Params(query): Params<AdoptQuery>) -> Result<
     for Move { series, from, to } in api.archive_moves().await? {
         api.propose_without_deduplication(vec![ArchiveCommand::move_head(series, from, to).into()]).await?;
         tracing::warn!(series = series.as_str(), is_earlier = to.is_some(), "switched to another archive");
+    }
+    // The heads are the archive's only objects that change, and a copy may have skipped them.
+    for (series, archive) in Series::ALL.into_iter().filter_map(|series| Some((series, api.archive(series).ok()?))) {
+        if let Some(head) = archive.head.filter(|it| Some(it.namespace) == api.shared.replica.read(State::namespace)) {
+            archive.store.publish_head(series, head).await?;
+        }
     }
     if let Some(command) = command {
         api.propose(command.into()).await?;
@@ -84,13 +91,30 @@ fn refuse_if_seen(others: &[String], url: &str) -> Result<(), Problem> {
     let (named, more) =
         (others[..others.len().min(MAX_NAMED)].join(", "), if others.len() > MAX_NAMED { ", …" } else { "" });
     let detail = format!(
-        "the cluster's store is not lost: others still see it ({named}{more}). Check that {url} is right and mounted on \
-         the leader. Their reports can be 30 s old; to give up the cluster's store anyway, add --force"
+        "the cluster's store is not lost: others still see it ({named}{more}). If you are moving it, change their [store] \
+         too, and repeat the copy. Otherwise check that {url} is right and mounted on the leader. Their reports can be \
+         30 s old; to give up the cluster's store anyway, add --force"
     );
     Err(Problem::new(Kind::ConfirmationRequired, detail))
 }
 
 impl Api {
+    /// A store with the cluster's heartbeat is a copy or an earlier store, so what it lacks probably still exists.
+    async fn refuse_incomplete_copy(&self, store: &Store, namespace: Namespace) -> Result<(), Problem> {
+        if self.shared.verify_store().await.is_some() || store.heartbeat(namespace).await?.is_none() {
+            return Ok(());
+        }
+        if self.lost_graphs().await? == 0 && self.archive_moves().await?.iter().all(|it| it.from.is_none()) {
+            return Ok(());
+        }
+        let detail = format!(
+            "{} has only a part of the cluster's outputs or history. If you are moving the store, repeat the copy; to \
+             give up the rest, add --force",
+            store.url()
+        );
+        Err(Problem::new(Kind::ConfirmationRequired, detail))
+    }
+
     /// The queens and foragers that see the cluster's store, if this queen does not.
     async fn others_with_the_store(&self) -> Vec<String> {
         let shared = &self.shared;
@@ -118,9 +142,20 @@ impl Api {
         }
         let recent: Vec<_> = graphs.iter().map(|it| it.0).filter(|it| !lost.contains(it)).take(MAX_COMPARED).collect();
         let Some(own) = own else { return Ok(lost.len() as u64) };
-        let compared = stream::iter(recent).map(|graph| shared.compare_outputs(store, own, graph));
-        let count = |count, one: Comparison| ready(Ok(count + u64::from(one.missing.is_some())));
-        Ok(compared.buffer_unordered(CONCURRENT_GRAPHS).try_fold(lost.len() as u64, count).await?)
+        let compare = |graph| shared.compare_outputs(store, own, graph).map_ok(|it| it.missing.map(|it| it.key.graph));
+        let measure = |Outputs { key, bytes, .. }| {
+            store.has_outputs(key, bytes).map_ok(move |is_whole| (!is_whole).then_some(key.graph))
+        };
+        let records = shared.replica.read(|state| recent.iter().filter_map(|it| state.shared_graph(*it)).collect());
+        let sample = shared.env.blocking(move || first_outputs(records, own)).await;
+        let checks: Vec<_> = recent
+            .into_iter()
+            .map(|it| compare(it).boxed())
+            .chain(sample.into_iter().map(|it| measure(it).boxed()))
+            .collect();
+        let found: Vec<_> = stream::iter(checks).buffer_unordered(CONCURRENT_LISTS).try_collect().await?;
+        lost.extend(found.into_iter().flatten());
+        Ok(lost.len() as u64)
     }
 
     async fn lost_backups(&self) -> Result<u64, Problem> {
@@ -152,6 +187,14 @@ impl Api {
         }
         Ok(moves)
     }
+}
+
+/// The outputs whose blocks a preview measures.
+fn first_outputs(graphs: Vec<Arc<GraphRecord>>, namespace: Namespace) -> Vec<Outputs> {
+    let of_graph = |graph: Arc<GraphRecord>| {
+        Vec::from_iter(graph.committed_outputs().filter(|it| it.key.namespace == namespace).take(MAX_COMPARED).copied())
+    };
+    graphs.into_iter().flat_map(of_graph).take(MAX_COMPARED).collect()
 }
 
 async fn is_readable(archive: &Archive, head: Option<BatchId>) -> Result<bool, Problem> {

@@ -134,6 +134,7 @@ async fn establish_marker(shared: &Shared, store: &Store) {
             if shared.store.record_write(store.write_marker(marker).await) {
                 let commands = vec![FilesCommand::SetStore { marker, replaces: None }.into()];
                 if matches!(shared.proposal_queue.propose(commands).await.as_deref(), Ok([Ok(_)])) {
+                    shared.verify_store().await; // so that the first heartbeat follows at once
                     return tracing::info!(url = store.url(), %namespace, "recorded the cluster's object store");
                 }
             }

@@ -53,7 +53,6 @@ async fn a_leader_on_an_outdated_copy_writes_nothing_and_the_preview_counts_a_gr
     submit(&cluster, "{id: two, nodes: {a: {tool: echo, outputs: out}, b: {tool: echo, outputs: out}}}").await;
     let attempts = producer.assignments(2).await;
     producer.succeed(&cluster, attempts[0], one_file).await;
-    wait_for(async || live.keys().into_iter().find(|key| key.ends_with("/heartbeat"))).await;
     copy(&live, &other, |_| true).await;
     producer.succeed(&cluster, attempts[1], one_file).await;
     sleep(INTERVAL).await;

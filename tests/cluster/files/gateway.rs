@@ -20,6 +20,11 @@ pub(super) const FILES: &str = "/files/";
 /// Every request takes this much longer.
 const DELAY: Duration = Duration::from_millis(50);
 
+const DELIVERY_TRIES: u32 = 5;
+const DELIVERY_TIMEOUT: Duration = Duration::from_secs(15);
+
+const SUCCESS: &[u8] = b"HTTP/1.1 2";
+
 const SLOW_DOWN: &str =
     "HTTP/1.1 503 Slow Down\r\ncontent-length: 36\r\nconnection: close\r\n\r\n<Error><Code>SlowDown</Code></Error>";
 
@@ -127,16 +132,17 @@ impl Shared {
         let mut words = head.split(' ');
         let (method, path) = words.next().zip(words.next()).context("no request line")?;
         drop(self.released.wait_timeout_while(self.traffic(), DELAY, |traffic| !traffic.is_closed));
-        let mut fault = self.draw_fault();
+        let fault = self.draw_fault();
         match fault {
             Some(Fault::SlowDown) => return Ok(client.write_all(SLOW_DOWN.as_bytes())?),
             Some(Fault::CutRequest) => return Ok(()),
             Some(Fault::CutResponse) | None if method == "CONNECT" => return tunnel(client, server),
             Some(Fault::CutResponse) | None => {}
         }
+        let mut was_held = false;
         let is_held = |traffic: &mut Traffic| {
             let is_held = traffic.held_method == Some(method) && path.contains(FILES) && !traffic.is_closed;
-            fault.take_if(|_| is_held); // its sender may be gone, and so cannot repeat it
+            was_held |= is_held;
             traffic.held.extend(is_held.then(|| path.to_owned()));
             is_held
         };
@@ -144,12 +150,11 @@ impl Shared {
         ensure!(!traffic.is_closed, "the test has ended");
         drop(traffic);
 
-        let (mut server, mut response) = (TcpStream::connect(server)?, Vec::new());
-        server.write_all(&[head.as_bytes(), b"connection: close\r\n\r\n", &body].concat())?;
-        server.read_to_end(&mut response)?;
-        if fault.is_some() {
+        let request = [head.as_bytes(), b"connection: close\r\n\r\n", &body].concat();
+        let mut response = if was_held { deliver(server, &request)? } else { exchange(server, &request, None)? };
+        if fault.is_some() && !was_held {
             response.truncate(response.len() / 2);
-        } else if response.starts_with(b"HTTP/1.1 2") {
+        } else if response.starts_with(SUCCESS) {
             self.traffic().served.push((method.to_owned(), path.to_owned()));
         }
         Ok(client.write_all(&response)?)
@@ -163,6 +168,25 @@ impl Shared {
     fn traffic(&self) -> MutexGuard<'_, Traffic> {
         self.traffic.lock().unwrap_or_else(PoisonError::into_inner)
     }
+}
+
+fn exchange(server: SocketAddr, request: &[u8], timeout: Option<Duration>) -> io::Result<Vec<u8>> {
+    let (mut server, mut response) = (TcpStream::connect(server)?, Vec::new());
+    server.set_read_timeout(timeout)?;
+    server.write_all(request)?;
+    server.read_to_end(&mut response)?;
+    Ok(response)
+}
+
+/// Repeats a held request that the server itself fails or leaves unanswered. Its sender may be gone, and cannot.
+fn deliver(server: SocketAddr, request: &[u8]) -> io::Result<Vec<u8>> {
+    for _ in 1..DELIVERY_TRIES {
+        match exchange(server, request, Some(DELIVERY_TIMEOUT)) {
+            Ok(response) if response.starts_with(SUCCESS) => return Ok(response),
+            other => println!("repeating a held request after {:?}", other.as_deref().map(String::from_utf8_lossy)),
+        }
+    }
+    exchange(server, request, Some(DELIVERY_TIMEOUT))
 }
 
 /// Passes bytes both ways, whichever address the client has asked for.

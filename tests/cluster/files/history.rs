@@ -35,7 +35,8 @@ fn a_restored_cluster_continues_the_history_including_what_the_original_and_an_e
     };
     let (original, abandoned, restored) = (forgetful(&s3), forgetful(&s3), forgetful(&s3));
     original.launch();
-    original.wait_for_stores(&["same"]);
+    let uid = |site: &Site| site.wait_for_stores(&["same"])["namespace"].as_str().expect("it has one").to_owned();
+    let original_uid = uid(&original);
     fail(&original, "before");
     let backup = restored.scratch.path("backup");
     let _ = original.antfarm(&["cluster", "backup", utf8(&backup)]).exits(0);
@@ -48,10 +49,10 @@ fn a_restored_cluster_continues_the_history_including_what_the_original_and_an_e
         let _ =
             site.antfarm(&["cluster", "restore", utf8(&backup), "--config", utf8(site.queens[0].config())]).exits(0);
         site.launch();
-        site.wait_for_stores(&["same"]);
+        uid(site)
     };
     // Its changes get higher log indexes than those of the second restore.
-    restore(&abandoned);
+    let abandoned_uid = restore(&abandoned);
     fail(&abandoned, "one");
     fail(&abandoned, "two");
     await_archiving(&abandoned);
@@ -63,7 +64,9 @@ fn a_restored_cluster_continues_the_history_including_what_the_original_and_an_e
     let manifest = restored.scratch.write("tools.toml", "[tools.'drill-00000000000000ab.t']\ncost_class = 'io'");
     let _ = restored.antfarm(&["tool", "apply", utf8(&manifest)]).exits(0);
     await_archiving(&restored);
-    let _ = restored.antfarm(&["store", "prune", "--yes", "--force"]).exits(0);
+    for uid in [original_uid, abandoned_uid] {
+        let _ = restored.antfarm(&["store", "prune", "--from", &uid, "--yes", "--force"]).exits(0);
+    }
     let column = |arguments: &[&str], position: usize| -> Vec<String> {
         let table = restored.antfarm(arguments).exits(0).stdout;
         table.lines().skip(1).filter_map(|line| Some(line.split_whitespace().nth(position)?.to_owned())).collect()

@@ -113,6 +113,7 @@ async fn a_leader_that_loses_its_files_with_a_full_queue_is_replaced_and_keeps_r
 
     // A watchdog would restart a queen that does not respond, although its memory may hold the last copy of the state.
     timeout(TEST_TIMEOUT, replica.responds()).await.expect("Raft is not blocked");
-    assert!(!replica.has_failed() && replica.read(|state| state.applied().index) >= leadership.index);
+    assert!(!replica.has_failed(), "{}", replica.failed().await);
+    assert!(replica.read(|state| state.applied().index) >= leadership.index);
     timeout(TEST_TIMEOUT, cluster.shutdown()).await.expect("it can be stopped");
 }

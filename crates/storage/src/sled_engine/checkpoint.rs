@@ -54,13 +54,19 @@ impl Checkpoint {
         let mut locked = self.sync.lock().unwrap_or_else(PoisonError::into_inner);
         let mut sync = locked.take().ok_or_else(|| failed(io::Error::other("an earlier sync failed")))?;
         sync().map_err(failed)?;
-        if self.is_behind(position) {
-            let (old, new) = (self.segment_lsn.load(Ordering::Acquire), segment_start(position));
-            SystemDisk.rename(&path(&self.folder, old), &path(&self.folder, new))?;
-            SystemDisk.sync_folder(&self.folder)?;
-            self.segment_lsn.store(new, Ordering::Release);
+        let moved = if self.is_behind(position) { self.move_to(segment_start(position)) } else { Ok(()) };
+        // Deleted files must look the same to every later call, because a write then stalls instead of failing.
+        if moved.as_ref().err().is_none_or(StorageError::is_not_found) {
+            *locked = Some(sync);
         }
-        *locked = Some(sync);
+        moved
+    }
+
+    fn move_to(&self, segment_lsn: i64) -> Result<(), StorageError> {
+        let old = self.segment_lsn.load(Ordering::Acquire);
+        SystemDisk.rename(&path(&self.folder, old), &path(&self.folder, segment_lsn))?;
+        SystemDisk.sync_folder(&self.folder)?;
+        self.segment_lsn.store(segment_lsn, Ordering::Release);
         Ok(())
     }
 }

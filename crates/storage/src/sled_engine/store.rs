@@ -116,6 +116,8 @@ impl SledStore {
             let position = flush(&self.db, &self.folder)?;
             if self.checkpoint.is_behind(position) { self.checkpoint.sync(position).map(|()| true) } else { Ok(false) }
         });
+        // A log whose files were deleted stays readable. The next commit's sync reports the loss.
+        let updated = updated.or_else(|error| if error.is_not_found() { Ok(()) } else { Err(error) });
         result.and_then(|value| updated.map(|()| value))
     }
 

@@ -192,7 +192,8 @@ impl Api {
 /// The outputs whose blocks a preview measures.
 fn first_outputs(graphs: Vec<Arc<GraphRecord>>, namespace: Namespace) -> Vec<Outputs> {
     let of_graph = |graph: Arc<GraphRecord>| {
-        Vec::from_iter(graph.committed_outputs().filter(|it| it.key.namespace == namespace).take(MAX_COMPARED).copied())
+        let own = graph.committed_outputs().filter(|it| it.key.namespace == namespace);
+        own.take(MAX_COMPARED).copied().collect::<Vec<_>>()
     };
     graphs.into_iter().flat_map(of_graph).take(MAX_COMPARED).collect()
 }

@@ -194,6 +194,25 @@ mod tests {
     }
 
     #[test]
+    fn a_forager_avoids_a_tunnel_that_loses_large_messages() {
+        let faults = [
+            Lasting::Drops(Port::Any, Direction::Out, Peers::OneForager, Size::Any),
+            Lasting::Drops(Port::OwnHttp, Direction::In, Peers::OneQueen, Size::Large),
+        ];
+        for seed in 0..6 {
+            let result = run_script(&plan(seed, &faults), async |harness, plan, _| {
+                let (mut cluster, mut active) = (Cluster::start(harness, plan).await?, Active::default());
+                for fault in faults {
+                    active.add(harness, cluster.queen(true)?, fault);
+                }
+                cluster.work_for(time_to_notice(faults[0], true)).await?;
+                cluster.check_no_restart().await
+            });
+            result.unwrap_or_else(|error| panic!("seed {seed}: {error:#}"));
+        }
+    }
+
+    #[test]
     fn a_fault_of_all_queens_causes_no_election() {
         (0..SHARED.len() as u64).for_each(|seed| run_shared(seed).unwrap_or_else(|it| panic!("seed {seed}: {it}")));
     }

@@ -5,16 +5,20 @@ use std::time::Duration;
 
 use antfarm_model::MemberId;
 use antfarm_protocol::Welcome;
+use futures_util::future::select_ok;
 use tokio::time::{sleep, timeout};
 
 use super::Context;
-use super::socket::{Connection, connect, connect_padded};
+use super::socket::{Connection, connect_padded};
 use crate::config::QueenAddress;
 
 /// The head start of the direct connection. It exceeds a failover, so that no tunnel is opened to a dead leader.
 const HEAD_START: Duration = Duration::from_millis(400);
 
-/// The pause after a failed tunnel doubles up to this.
+/// The delay between the tries through two queens. A broken path may stay silent for longer than a lease.
+const STAGGER: Duration = Duration::from_millis(200);
+
+/// The pause after all tunnels have failed doubles up to this.
 const MAX_PAUSE: Duration = Duration::from_secs(2);
 
 const TIMEOUT: Duration = Duration::from_secs(3);
@@ -61,20 +65,27 @@ pub(super) async fn through_another_queen(address: &QueenAddress, context: &Cont
     if context.dialer.uses_proxy() {
         return std::future::pending().await; // every connection is a tunnel already
     }
-    let (mut pause, mut turn) = (HEAD_START, usize::from(context.env.random().to_le_bytes()[0]));
+    let (mut pause, turn) = (HEAD_START, usize::from(context.env.random().to_le_bytes()[0]));
     loop {
         sleep(pause).await;
-        let tunnels = context.routes().tunnels_to(address);
-        let Some(position) = turn.checked_rem(tunnels.len()) else {
+        let mut tunnels = context.routes().tunnels_to(address);
+        let Some(first) = turn.checked_rem(tunnels.len()) else {
             pause = HEAD_START;
             continue;
         };
-        if let Ok(Ok(connection)) = timeout(TIMEOUT, Box::pin(connect(&tunnels[position], context))).await {
-            let relay = tunnels[position].proxy_and_member().0;
+        tunnels.rotate_left(first);
+        let tries = (0..).zip(&tunnels).map(|(position, tunnel)| {
+            Box::pin(async move {
+                sleep(STAGGER * position).await;
+                connect_padded(tunnel, context).await.map(|connection| (tunnel, connection))
+            })
+        });
+        if let Ok(Ok(((tunnel, connection), _))) = timeout(TIMEOUT, select_ok(tries)).await {
+            let relay = tunnel.proxy_and_member().0;
             tracing::warn!(queen = %address, relay, "cannot reach the leader; using a tunnel through another queen");
             return connection;
         }
-        (pause, turn) = ((pause * 2).min(MAX_PAUSE), turn + 1);
+        pause = (pause * 2).min(MAX_PAUSE);
     }
 }
 

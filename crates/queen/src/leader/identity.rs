@@ -1,7 +1,7 @@
 //! Confirms which instance a success from before a restore belongs to.
 //!
 //! A report has only numbers. The previous cluster may have revised the graph after the backup, and given those numbers
-//! to another node or item. The forager's history has the names.
+//! to another node or item, or given the node other arguments. The forager's history has the name and the arguments.
 
 use antfarm_model::{Fence, ForEach, ForagerNo, GraphNo};
 use antfarm_protocol::session::AttemptEnd;
@@ -37,11 +37,14 @@ pub(super) fn check(context: &Context, session: Session, end: AttemptEnd) {
     });
 }
 
-/// Whether an attempt ran this instance's node and, in a literal list, its item.
+/// Whether an attempt ran this instance's node with its arguments. If those need results that the backup lacks, the name
+/// must suffice, except in a literal list, where only the arguments tell the items apart.
 pub(crate) fn is_same_call(state: &State, graph: &GraphRecord, id: InstanceId, start: &PastStart) -> bool {
     let list = graph.shape().control(id.node).and_then(|control| control.for_each.as_ref());
+    let lacks_arguments = || graph.measured_arguments(id.node, Some(id.index), state.args_limit()).is_err();
     graph.shape().node(id.node).is_some_and(|node| node.id == start.node.as_str())
-        && (!matches!(list, Some(ForEach::List(_))) || has_same_arguments(state, graph, id, start))
+        && (has_same_arguments(state, graph, id, start)
+            || (!matches!(list, Some(ForEach::List(_))) && lacks_arguments()))
 }
 
 /// Whether an attempt got the arguments that the instance has now.

@@ -296,15 +296,17 @@ fn the_lease_ttl_that_a_restore_assumes_can_be_raised_by_a_foragers_report_or_by
     await_review(&cluster, |review| review["lease_wait_ms"].as_u64() > Some(3_000_000));
 }
 
-#[test]
-fn after_a_restore_a_success_does_not_settle_the_node_that_had_its_number_before_a_lost_revision() {
+/// Backs up a graph that waits for `go`, revises it, and restores the backup while the revision is paying `bob`.
+fn lose_revision(before: &[(&str, &str)], revised: (&str, &str)) -> Cluster {
     let cluster = start(Cluster::spec().foragers(1).queen_settings(SHORT_LEASE));
-    let write = |text: String| cluster.scratch().write("g.yaml", &text).display().to_string();
-    let (ask, [ann, bob]) = ("{approval: {prompt: x}}", ["ann", "bob"].map(|who| step(&cluster, "pay", who, &["go"])));
-    let file = write(format!("{{id: g, nodes: {{go: {ask}, ann: {ann}, bob: {bob}}}}}"));
-    let _ = cluster.antfarm(&["submit", &file]).exits(0);
+    let write = |payments: &[(&str, &str)]| {
+        let mut nodes = vec!["go: {approval: {prompt: x}}".to_owned()];
+        nodes.extend(payments.iter().map(|(node, who)| format!("{node}: {}", step(&cluster, "pay", who, &["go"]))));
+        cluster.scratch().write("g.yaml", &format!("{{id: g, nodes: {{{}}}}}", nodes.join(", "))).display().to_string()
+    };
+    let _ = cluster.antfarm(&["submit", &write(before)]).exits(0);
     back_up(&cluster);
-    write(format!("{{id: g, nodes: {{go: {ask}, bob: {bob}}}}}"));
+    let file = write(&[revised]);
     for command in
         [&["graph", "cancel", "g"][..], &["graph", "retry", "g", "--with", &file], &["node", "approve", "g/go"]]
     {
@@ -312,12 +314,30 @@ fn after_a_restore_a_success_does_not_settle_the_node_that_had_its_number_before
     }
     await_count(&cluster, "bob.began", 1);
     restore(&cluster, &[]);
+    cluster
+}
+
+/// Lets the payment to `bob` end, and waits until the leader has handled its report.
+fn finish_payment(cluster: &Cluster, during: &[&str], after: &[&str]) {
     let undecided = |review: &Value| rows(&review["undecided"], &["node", "reported"]);
-    await_review(&cluster, |review| undecided(review) == ["ann none", "bob running"]);
-    allow(&cluster, &["bob"]);
-    await_review(&cluster, |review| undecided(review) == ["ann none", "bob succeeded"]);
-    // The forager sends its reports in order, so the leader has handled that one before this graph ends.
-    super::run_graph(&cluster, "later");
+    await_review(cluster, |review| undecided(review) == during);
+    allow(cluster, &["bob"]);
+    await_review(cluster, |review| undecided(review) == after);
+    // The forager sends its reports in order.
+    super::run_graph(cluster, "later");
+}
+
+#[test]
+fn after_a_restore_a_success_does_not_settle_the_node_that_had_its_number_before_a_lost_revision() {
+    let cluster = lose_revision(&[("ann", "ann"), ("bob", "bob")], ("bob", "bob"));
+    finish_payment(&cluster, &["ann none", "bob running"], &["ann none", "bob succeeded"]);
     assert_eq!(decide_all(&cluster, &["succeed"]), ["g bob"]);
     assert_eq!(super::get(&cluster, "/v1/graphs/g/nodes/ann")["state"], "needs_decision");
+}
+
+#[test]
+fn after_a_restore_a_success_does_not_settle_a_node_whose_arguments_a_lost_revision_changed() {
+    let cluster = lose_revision(&[("pay", "ann")], ("pay", "bob"));
+    finish_payment(&cluster, &["pay running"], &["pay unknown"]);
+    assert_eq!(super::get(&cluster, "/v1/graphs/g/nodes/pay")["state"], "needs_decision");
 }

@@ -5,7 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use antfarm_model::{GraphDefinition, NodeNo, When};
+use antfarm_model::{Dependency, GraphDefinition, NodeNo, When};
 
 use super::difference::Pair;
 use super::{Moves, Renumbering, approvals};
@@ -93,12 +93,7 @@ impl Carrier<'_, '_> {
         let pair = self.pair(node);
         let reason = pair.map_or(Some(RetryReason::New), Pair::invalidation);
         let items = pair.and_then(Pair::item_moves);
-        let is_skipped =
-            |record: &GraphRecord, node| record.distinct_instances(node).all(|one| one.state == InstanceState::Skipped);
-        // The dependencies of a node with `when: failure` are part of its guard: the one that had failed may be gone.
-        let rests_on_dependencies = |it: Pair<'_>| is_skipped(old, it.old.1) || it.new.0.when(node) == When::Failure;
-        let has_other_guard =
-            pair.is_some_and(|it| it.has_other_guard() || (rests_on_dependencies(it) && !it.has_same_dependencies()));
+        let has_other_guard = pair.is_some_and(|it| it.has_other_guard() || has_other_cause(old, it));
         let has_other_action = pair.is_some_and(|it| !it.has_same_action());
         let Carried { record, moves, starts, changed, .. } = &mut self.new;
         let was_tolerated =
@@ -210,6 +205,21 @@ impl Carrier<'_, '_> {
             }
         }
     }
+}
+
+fn is_skipped(record: &GraphRecord, node: NodeNo) -> bool {
+    record.distinct_instances(node).all(|one| one.state == InstanceState::Skipped)
+}
+
+/// Whether a change of a node's dependencies may undo the reason why it was skipped, or why it ran after a failure.
+fn has_other_cause(old: &GraphRecord, pair: Pair<'_>) -> bool {
+    let (was_skipped, when) = (is_skipped(old, pair.old.1), pair.new.0.when(pair.new.1));
+    // An alert without `after` depends on all other nodes, and stays skipped if one that did not fail is removed.
+    let is_harmless = |of: &Dependency| {
+        let has_not_failed = |one: &Instance| matches!(one.state, InstanceState::Succeeded | InstanceState::Skipped);
+        was_skipped && when != When::Success && old.distinct_instances(of.node).all(has_not_failed)
+    };
+    (was_skipped || when == When::Failure) && !pair.lost_dependencies().is_some_and(|lost| lost.iter().all(is_harmless))
 }
 
 /// Appends a node's instances: the former ones with their histories, and waiting ones for the rest. Unless the node

@@ -41,9 +41,14 @@ impl<'a> Pair<'a> {
     }
 
     pub(super) fn has_same_dependencies(self) -> bool {
-        let needs = |shape: &'a Shape, node| shape.node(node).into_iter().flat_map(|spec| spec.needs());
-        let new: Option<BTreeSet<_>> = needs(self.new.0, self.new.1).map(|of| self.as_former(of)).collect();
-        new.is_some_and(|new| new.into_iter().eq(needs(self.old.0, self.old.1)))
+        self.lost_dependencies().is_some_and(|lost| lost.is_empty())
+    }
+
+    /// The dependencies that the node no longer has, by their old numbers. `None` if it has gained any.
+    pub(super) fn lost_dependencies(self) -> Option<BTreeSet<Dependency>> {
+        let [old, mut new] = self.both(|shape, node| shape.node(node).into_iter().flat_map(|spec| spec.needs()));
+        let mut lost: BTreeSet<_> = old.collect();
+        new.all(|of| self.as_former(of).is_some_and(|of| lost.remove(&of))).then_some(lost)
     }
 
     /// Whether an approval asks the same, or a sub-graph compiles to the same child for the same item.

@@ -62,6 +62,15 @@ fn a_changed_alert_repeats_nothing_in_the_children_that_succeeded() {
 }
 
 #[test]
+fn removing_a_node_that_an_alert_watched_repeats_nothing_after_the_children_that_succeeded() {
+    let with_alert = |other| graph("n: 1", &format!("{A}, {B}, {other} alert: {{tool: work, when: failure}}"));
+    specify(&with_alert("c: {tool: work},"), |p| {
+        p.succeed("list", "[5]").succeed("each.0.a", "50").succeed("each.0.b", "51").succeed("each.0.c", "0");
+        assert_eq!(p.succeed("sum", "0").revise(&with_alert("")).graph().state(), GraphState::Succeeded);
+    });
+}
+
+#[test]
 fn a_changed_list_starts_the_children_again_after_confirmation() {
     after_one_failed_item(|p| {
         let revised = graph("n: 1", &format!("{A}, {B}")).replace("list: {tool: work", "list: {args: 1, tool: work");

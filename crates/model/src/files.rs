@@ -71,6 +71,14 @@ impl Input {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Namespace(pub [u64; 2]);
 
+impl Namespace {
+    /// Whether the clusters are the same, or restores lead from one cluster to both. A restore keeps the first half.
+    #[doc(hidden)]
+    pub const fn is_related_to(self, other: Self) -> bool {
+        self.0[0] == other.0[0]
+    }
+}
+
 /// Text that is not a [`Namespace`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("a cluster's unique id consists of 32 lowercase hexadecimal digits")]
@@ -130,11 +138,17 @@ impl StoreMarker {
         Self { id: self.id.checked_add(Self::RENEWAL).unwrap_or(self.first().id + Self::RENEWAL), ..self }
     }
 
+    /// Whether the markers differ only by renewals.
+    #[doc(hidden)]
+    pub fn is_same_store(self, other: Self) -> bool {
+        self.first() == other.first()
+    }
+
     /// Whether this marker is a later renewal of `other`. The count wraps, because version 0.2.0 began it at random.
     #[doc(hidden)]
     pub fn supersedes(self, other: Self) -> bool {
         let is_ahead = other == other.first() || self.id.wrapping_sub(other.id).cast_signed() > 0;
-        self.first() == other.first() && self != self.first() && is_ahead
+        self.is_same_store(other) && self != self.first() && is_ahead
     }
 }
 
@@ -175,7 +189,7 @@ mod tests {
         let marker = |id| StoreMarker { namespace: Namespace([1, 2]), id };
         for id in [7, 1 << 40, u64::MAX / 2, u64::MAX - (1 << 32), u64::MAX] {
             let (old, new) = (marker(id), marker(id).renewed().renewed());
-            assert!(new.first() == old.first() && new.supersedes(old) && new.supersedes(old.first()), "{id}");
+            assert!(new.is_same_store(old) && new.supersedes(old) && new.supersedes(old.first()), "{id}");
             assert!(!old.supersedes(new) && !new.supersedes(new) && !old.first().supersedes(new), "{id}");
             assert!(!new.supersedes(marker(id ^ 1)), "{id}");
         }

@@ -17,7 +17,7 @@ use tokio::time::Instant;
 use crate::config::QueenOptions;
 pub(crate) use check::{Check, run};
 pub(crate) use missing::Comparison;
-pub(crate) use reports::{ForagerReport, Reports, SharedReports};
+pub(crate) use reports::{ForagerReport, IncompleteGraphs, Reports, SharedReports};
 
 const WRITE_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 

@@ -93,7 +93,7 @@ impl Store {
     async fn markers(&self, marker: StoreMarker) -> Result<Vec<StoreMarker>, StoreError> {
         let listed = self.list(&keys::markers(marker.namespace)).await?.objects;
         let all = listed.iter().filter_map(|(name, _)| Some(StoreMarker { id: keys::number(name)?, ..marker }));
-        Ok(all.filter(|one| one.first() == marker.first()).collect())
+        Ok(all.filter(|one| one.is_same_store(marker)).collect())
     }
 }
 

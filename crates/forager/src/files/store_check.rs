@@ -55,7 +55,7 @@ impl StoreCheck {
     pub(super) fn expect(&self, marker: StoreMarker) {
         self.expected.send_if_modified(|expected| {
             let before = expected.replace(marker);
-            if before.map(StoreMarker::first) != Some(marker.first()) {
+            if !before.is_some_and(|before| before.is_same_store(marker)) {
                 self.finding.send_replace(Finding::default());
             }
             before != Some(marker)

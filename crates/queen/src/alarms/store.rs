@@ -53,7 +53,7 @@ impl StoreObservations {
             StoreStatus::Different | StoreStatus::Unconfigured if marker.is_some() => (None, Some(detail)),
             StoreStatus::Same | StoreStatus::Different | StoreStatus::Unconfigured => (leader_error(), None),
         };
-        self.missing = store.with_reports(Reports::missing_outputs);
+        self.missing = store.with_reports(|reports| reports.missing_outputs(marker?));
         self.foragers = store.with_reports(ForagerObservations::of);
         tick_while(&mut self.error_for, self.error.is_some());
         let ForagerObservations { delayed, unreachable, .. } = &self.foragers;

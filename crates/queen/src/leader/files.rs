@@ -77,10 +77,8 @@ impl Files {
         if before != marker {
             self.unannounced.extend(sessions.iter().map(|session| session.forager));
         }
-        if before.map(StoreMarker::first) != marker.map(StoreMarker::first) {
-            let mut reports = self.reports.lock();
-            reports.incomplete = None;
-            reports.foragers.values_mut().for_each(|report| report.store = None);
+        if !before.zip(marker).is_some_and(|(before, now)| before.is_same_store(now)) {
+            self.reports.lock().foragers.values_mut().for_each(|report| report.store = None);
         }
     }
 
@@ -98,7 +96,7 @@ impl Files {
     }
 
     pub(super) fn on_store(&mut self, forager: ForagerNo, store: &ForagerStore) {
-        if Some(store.marker.first()) == self.marker.map(StoreMarker::first) {
+        if self.marker.is_some_and(|marker| marker.is_same_store(store.marker)) {
             let store = ForagerStore { detail: printable(&store.detail), ..*store };
             self.update(forager, |report| report.store = Some(store));
             self.unchecked.insert(forager);

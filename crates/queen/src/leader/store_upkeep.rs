@@ -5,7 +5,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use antfarm_model::{GraphNo, StoreMarker};
+use antfarm_model::StoreMarker;
 use antfarm_planted::{Bug, planted};
 use antfarm_protocol::AttemptRef;
 use antfarm_scheduler::{AttemptId, Event, FilesCommand, InstanceState, Instances, OutputsHorizon, Rule, State};
@@ -16,7 +16,7 @@ use tokio::time::sleep;
 use super::context::Context;
 use super::convert;
 use super::files::has_outputs;
-use super::sweeper::{self, Hints};
+use super::sweeper::{self, Hints, stores_outputs};
 use crate::shared::Shared;
 use crate::store::SharedReports;
 
@@ -102,10 +102,6 @@ impl StoreUpkeep {
             }
         });
     }
-}
-
-fn stores_outputs(state: &State, graph: GraphNo) -> bool {
-    state.graph(graph).is_some_and(|graph| graph.shape().has_outputs())
 }
 
 /// Whether instances that changed state may have attempts whose objects are no longer needed.

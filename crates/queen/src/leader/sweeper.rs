@@ -10,13 +10,14 @@ use std::time::Duration;
 
 use antfarm_model::{GraphNo, Namespace, StoreMarker};
 use antfarm_planted::{Bug, planted};
+use antfarm_scheduler::State;
 use antfarm_store::{ReadError, Store, StoreError};
 use futures_util::{StreamExt as _, stream};
 use tokio::sync::Notify;
 use tokio::time::{sleep, timeout};
 
 use crate::shared::Shared;
-use crate::store::{Comparison, SharedReports};
+use crate::store::{Comparison, IncompleteGraphs, SharedReports};
 
 /// The minimum pause before a sweep, so that a burst of hints causes one sweep.
 const MIN_PAUSE: Duration = Duration::from_secs(1);
@@ -109,11 +110,11 @@ pub(super) async fn run(shared: &Shared, store: &Store, hints: &Hints, reports: 
             (reports.lock().sweep_error, pause) = (None, MIN_PAUSE);
             continue;
         };
-        if adopted.replace(marker.first()) != Some(marker.first()) {
+        if adopted.replace(marker).is_some_and(|before| !marker.is_same_store(before)) {
             sweeper.incomplete.clear();
         }
         let error = sweeper.sweep(marker).await.err();
-        let incomplete = sweeper.count_incomplete();
+        let incomplete = sweeper.count_incomplete(marker);
         reports.lock().incomplete = incomplete;
         reports.lock().sweep_error = error.as_ref().map(ToString::to_string);
         if let Some(error) = error {
@@ -195,11 +196,12 @@ impl Sweeper<'_> {
         errors.into_iter().next().map_or(Ok(()), Err)
     }
 
-    /// The number of incomplete graphs that the state still has, and the id of the newest.
-    fn count_incomplete(&mut self) -> Option<(usize, String)> {
+    /// Counts the incomplete graphs that the state still has.
+    fn count_incomplete(&mut self, store: StoreMarker) -> Option<IncompleteGraphs> {
         self.shared.replica.read(|state| {
             self.incomplete.retain(|graph| state.graph(*graph).is_some());
-            Some((self.incomplete.len(), state.graph(*self.incomplete.last()?)?.shape().graph().id.to_string()))
+            let newest = state.graph(*self.incomplete.last()?)?.shape().graph().id.to_string();
+            Some(IncompleteGraphs { store, count: self.incomplete.len(), newest })
         })
     }
 
@@ -219,7 +221,7 @@ impl Sweeper<'_> {
                 for &graph in some {
                     if state.is_graph_gone(graph) && !state.backups().pins(graph) {
                         steps.push((graph, Step::DeleteGraph));
-                    } else if state.graph(graph).is_some_and(|record| record.shape().has_outputs()) {
+                    } else if stores_outputs(state, graph) {
                         with_outputs.insert(graph);
                     }
                 }
@@ -244,6 +246,10 @@ impl Sweeper<'_> {
         self.due.extend(hinted.iter().map(|graph| (*graph, due_at(graph))));
         steps
     }
+}
+
+pub(super) fn stores_outputs(state: &State, graph: GraphNo) -> bool {
+    state.graph(graph).is_some_and(|graph| graph.shape().has_outputs())
 }
 
 /// Also returns whether the store has the graph's committed outputs.

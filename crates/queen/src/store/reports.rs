@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard};
 
-use antfarm_model::{ForagerNo, Name, Span};
+use antfarm_model::{ForagerNo, Name, Span, StoreMarker};
 use antfarm_protocol::{ForagerStore, StoreStatus, Transfer};
 use antfarm_scheduler::AttemptId;
 use tokio::time::Instant;
@@ -29,8 +29,7 @@ pub(crate) struct Reports {
     pub(crate) write_checked_at: Option<Instant>,
     /// Why the latest sweep failed.
     pub(crate) sweep_error: Option<String>,
-    /// How many graphs have committed outputs that the store lacks, and the id of the newest.
-    pub(crate) incomplete: Option<(usize, String)>,
+    pub(crate) incomplete: Option<IncompleteGraphs>,
     /// Why the latest round of each of the archiver's activities failed.
     pub(crate) archive_errors: BTreeMap<&'static str, String>,
     /// How long the oldest graph has been due for archiving.
@@ -47,10 +46,19 @@ pub(crate) struct ForagerReport {
     pub(crate) transfers: BTreeMap<AttemptId, Transfer>,
 }
 
+/// The graphs with committed outputs that a store lacks.
+pub(crate) struct IncompleteGraphs {
+    pub(crate) store: StoreMarker,
+    pub(crate) count: usize,
+    /// The id of the newest.
+    pub(crate) newest: String,
+}
+
 impl Reports {
-    /// Describes `incomplete`, and what to do about it.
-    pub(crate) fn missing_outputs(&self) -> Option<String> {
-        let (count, newest) = self.incomplete.as_ref()?;
+    /// Says what the store with this marker lacks, and what to do about it.
+    pub(crate) fn missing_outputs(&self, marker: StoreMarker) -> Option<String> {
+        let IncompleteGraphs { count, newest, .. } =
+            self.incomplete.as_ref().filter(|it| it.store.is_same_store(marker))?;
         Some(format!(
             "graphs with committed outputs that the store lacks: {count} ({newest}); if the store was copied, copy the \
              missing objects too, or run `antfarm store adopt` to give them up"

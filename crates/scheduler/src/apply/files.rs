@@ -27,7 +27,7 @@ impl Step<'_> {
         let current = self.state.store_marker();
         // A renewal must not void an adoption that was proposed before it.
         let is_renewed = self.state.follows(Rule::StoreUpkeep)
-            && current.zip(replaces).is_some_and(|(now, seen)| now.supersedes(seen) && marker.first() != now.first());
+            && current.zip(replaces).is_some_and(|(now, seen)| now.supersedes(seen) && !marker.is_same_store(now));
         let is_expected = is_renewed || [replaces, Some(marker)].contains(&current);
         if !is_expected || self.state.namespace() != Some(marker.namespace) {
             return Err(Refusal::StoreChanged);

@@ -67,7 +67,7 @@ impl State {
     #[doc(hidden)]
     pub fn forager_store(&self, forager: ForagerNo) -> Option<StoreMarker> {
         let found = self.forager_record(forager)?.files.as_ref()?.marker?;
-        Some(self.store_marker().filter(|current| current.first() == found.first()).unwrap_or(found))
+        Some(self.store_marker().filter(|current| current.is_same_store(found)).unwrap_or(found))
     }
 
     /// Whether the attempt is open, and its forager has reported that it is storing the outputs.

@@ -156,7 +156,7 @@ impl ForagerRecord {
         let found = self.files.as_ref().and_then(|files| files.marker);
         if !Capability::Files.is_offered_at(self.protocol.unwrap_or(ProtocolLevel::V1)) {
             FileSupport::None
-        } else if store.zip(found).is_some_and(|(store, found)| store.first() == found.first()) {
+        } else if store.zip(found).is_some_and(|(store, found)| store.is_same_store(found)) {
             FileSupport::Store
         } else {
             FileSupport::Bundle

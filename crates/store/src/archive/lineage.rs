@@ -22,8 +22,7 @@ impl Archive {
     /// It can be that of a cluster that was restored earlier. Reads the pages that such clusters wrote.
     #[doc(hidden)]
     pub async fn inheritance(&self, predecessor: Namespace, series: Series) -> Result<Inheritance, StoreError> {
-        // A restore keeps the first half of the unique id.
-        let is_related = |namespace: &Namespace| namespace.0[0] == predecessor.0[0];
+        let is_related = |namespace: &Namespace| namespace.is_related_to(predecessor);
         let mut related =
             BTreeSet::from_iter(self.store.prefixes(ARCHIVE, |name| name.parse().ok().filter(is_related)).await?);
         related.insert(predecessor);

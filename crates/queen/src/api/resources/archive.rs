@@ -58,10 +58,10 @@ impl Api {
         matches: impl Fn(&T) -> bool,
     ) -> Result<(Vec<T>, Option<String>), Problem> {
         let limit = page_limit(page)?;
-        // A cursor must not lead into another cluster's archive. A restore keeps the first half of the unique id.
-        let family = self.shared.replica.read(State::namespace).map(|own| own.0[0]);
+        // A cursor must not lead into another cluster's archive.
+        let own = self.shared.replica.read(State::namespace);
         let cursor = |text| {
-            let cursor = Cursor::parse(text).filter(|cursor| Some(cursor.page.namespace.0[0]) == family);
+            let cursor = Cursor::parse(text).filter(|it| own.is_some_and(|own| own.is_related_to(it.page.namespace)));
             cursor.ok_or_else(|| Problem::bad_request("after must be the `next` value of the previous page"))
         };
         let (archive, after) = (self.archive(series)?, page.after.as_deref().map(cursor).transpose()?);

@@ -20,7 +20,7 @@ use crate::api::Api;
 use crate::api::http::extract::Params;
 use crate::api::http::problem::{Kind, Problem};
 use crate::convert::ToApi;
-use crate::store::{Check, Reports};
+use crate::store::Check;
 
 /// How long a check waits for the store, so that the status also responds during an outage.
 const CHECK_TIMEOUT: Duration = Duration::from_secs(3);
@@ -50,7 +50,8 @@ impl Api {
         let write_error = store.with_reports(|reports| reports.write_error.clone());
         let write_error = write_error.filter(|_| status == StoreStatus::Same || marker.is_none());
         let (status, detail) = write_error.map_or((status, detail), |error| (StoreStatus::Unreachable, error));
-        let missing = store.with_reports(Reports::missing_outputs).filter(|_| status == StoreStatus::Same);
+        let missing =
+            store.with_reports(|reports| reports.missing_outputs(marker?)).filter(|_| status == StoreStatus::Same);
         let (status, detail) = missing.map_or((status, detail), |missing| (StoreStatus::Different, missing));
         let (namespace, (bundles, bundle_bytes)) =
             self.shared.replica.read(|state| (state.namespace(), state.bundle_totals()));

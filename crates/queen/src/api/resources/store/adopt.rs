@@ -53,13 +53,14 @@ pub(crate) async fn post(api: Api, Params(query): Params<AdoptQuery>) -> Result<
     if api.earlier_reply().is_some() {
         return Ok(Json(api.store_view()));
     }
-    let mut command = None;
     // A cluster can have an archive in `backup.url` and no store.
-    if api.shared.store.get().is_some() || api.archive(Series::Graphs).is_err() {
-        let (store, namespace) = api.own_store().await?;
+    let needs_store = api.shared.store.get().is_some() || api.archive(Series::Graphs).is_err();
+    let own = if needs_store { Some(api.own_store().await?) } else { None };
+    let (moves, mut command) = (api.archive_moves().await?, None);
+    if let Some((store, namespace)) = own {
         if !query.force {
             refuse_if_seen(&api.others_with_the_store().await, store.url())?;
-            api.refuse_incomplete_copy(store, namespace).await?;
+            api.refuse_incomplete_copy(store, namespace, &moves).await?;
         }
         let (replaces, fence) =
             api.shared.replica.read(|state| (state.store_marker(), state.fence(state.applied().index)));
@@ -67,7 +68,7 @@ pub(crate) async fn post(api: Api, Params(query): Params<AdoptQuery>) -> Result<
         store.write_first_marker(marker, fence).await?;
         command = Some(FilesCommand::SetStore { marker, replaces });
     }
-    for Move { series, from, to } in api.archive_moves().await? {
+    for Move { series, from, to } in moves {
         api.propose_without_deduplication(vec![ArchiveCommand::move_head(series, from, to).into()]).await?;
         tracing::warn!(series = series.as_str(), is_earlier = to.is_some(), "switched to another archive");
     }
@@ -100,11 +101,11 @@ fn refuse_if_seen(others: &[String], url: &str) -> Result<(), Problem> {
 
 impl Api {
     /// A store with the cluster's heartbeat is a copy or an earlier store, so what it lacks probably still exists.
-    async fn refuse_incomplete_copy(&self, store: &Store, namespace: Namespace) -> Result<(), Problem> {
+    async fn refuse_incomplete_copy(&self, store: &Store, namespace: Namespace, moves: &[Move]) -> Result<(), Problem> {
         if self.shared.verify_store().await.is_some() || store.heartbeat(namespace).await?.is_none() {
             return Ok(());
         }
-        if self.lost_graphs().await? == 0 && self.archive_moves().await?.iter().all(|it| it.from.is_none()) {
+        if moves.iter().all(|it| it.from.is_none()) && self.lost_graphs().await? == 0 {
             return Ok(());
         }
         let detail = format!(

@@ -139,8 +139,8 @@ impl Api {
     async fn pinned_by_stored_backups(&self, namespace: Namespace) -> Result<BTreeSet<GraphNo>, Problem> {
         let mut pinned = BTreeSet::new();
         let Some(store) = self.shared.store.backups() else { return Ok(pinned) };
-        // A restore keeps the first half of the unique id.
-        for (id, _) in store.verified_backups().await?.into_iter().filter(|(id, _)| id.namespace.0[0] == namespace.0[0])
+        for (id, _) in
+            store.verified_backups().await?.into_iter().filter(|(id, _)| id.namespace.is_related_to(namespace))
         {
             pinned.extend(store.backup_receipt(id).await?.into_iter().flat_map(|receipt| receipt.pinned).map(GraphNo));
         }

@@ -72,7 +72,7 @@ fn the_readme_starts_with_an_example_and_has_a_test_command() {
 fn ci_runs_the_test_command_of_the_readme() {
     let common = &file(".ci/common").text;
     assert!(common.lines().any(|line| line.starts_with("test_command=") && line.contains("README.md")));
-    assert!(file(".ci/run").text.contains(r#"bash -c "$test_command" "#));
+    assert!(file(".ci/run").text.contains(r#"bash -c "$test_command";"#));
 }
 
 #[test]

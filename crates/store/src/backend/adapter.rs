@@ -104,6 +104,11 @@ fn is_absent(error: &Error) -> bool {
     matches!(error, Error::NotFound { .. }) && !error.to_string().contains("<Code>NoSuchBucket</Code>")
 }
 
+/// Whether a status line, such as `503 Slow Down`, asks for the request to be repeated.
+pub(super) fn is_transient_status(status: &str) -> bool {
+    matches!(status.get(..3), Some("408" | "429" | "500" | "502" | "503" | "504"))
+}
+
 /// The innermost cause. Of a response, only the status and the error code are kept, because S3 repeats the request's
 /// headers in some bodies, including the session token.
 pub(super) fn describe(error: &Error) -> BackendError {
@@ -117,8 +122,8 @@ pub(super) fn describe(error: &Error) -> BackendError {
     let code = response.split_once("<Code>").and_then(|(_, rest)| rest.split('<').next());
     let kind = match (status.and_then(|status| status.get(..3)), code) {
         // S3 can also report an internal error in the body of a 200.
-        (None | Some("408" | "429" | "500" | "502" | "503" | "504"), _)
-        | (_, Some("RequestTimeout" | "IncompleteBody" | "OperationAborted")) => ErrorKind::Transient,
+        (None, _) | (_, Some("RequestTimeout" | "IncompleteBody" | "OperationAborted")) => ErrorKind::Transient,
+        (Some(status), _) if is_transient_status(status) => ErrorKind::Transient,
         (Some("400" | "405" | "501"), _) => ErrorKind::Unsupported,
         (Some(_), _) => ErrorKind::Other,
     };

@@ -7,6 +7,8 @@ use futures_util::future::BoxFuture;
 use http::Uri;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 
+use crate::backend::adapter::is_transient_status;
+
 const MAX_HEAD_BYTES: usize = 16 << 10;
 
 /// As a network, it opens tunnels with `CONNECT`, in which TLS ends at the store.
@@ -39,7 +41,9 @@ impl Proxy {
         }
         let head = String::from_utf8_lossy(&head);
         let status = head.lines().next().and_then(|line| line.split_once(' ')).map_or("", |(_, status)| status);
-        if status.starts_with('2') { Ok(stream) } else { Err(io::Error::other(format!("it returned {status}"))) }
+        // The client repeats a request whose connection was aborted.
+        let kind = if is_transient_status(status) { io::ErrorKind::ConnectionAborted } else { io::ErrorKind::Other };
+        if status.starts_with('2') { Ok(stream) } else { Err(io::Error::new(kind, format!("it returned {status}"))) }
     }
 }
 

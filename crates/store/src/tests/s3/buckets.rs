@@ -142,16 +142,16 @@ async fn a_proxy_gets_the_whole_virtual_hosted_url_and_the_server_the_encryption
 }
 
 #[tokio::test]
-async fn a_proxy_that_refuses_a_tunnel_is_named() {
+async fn a_busy_proxy_is_asked_again_and_one_that_refuses_a_tunnel_is_named() {
     let amend = |config: &mut StoreConfig| {
         config.proxy = config.endpoint.replace("https://store.invalid".to_owned());
         config.ca = config.credentials_file.as_ref().map(|keys| keys.with_file_name("ca.pem"));
         let ca = antfarm_tls::Authority::generate("test", 0).expect("a CA");
         fs::write(config.ca.as_ref().expect("it was set"), ca.cert).expect("a file");
     };
-    let answer = |_, _: &str| Some(error("403 Forbidden", ""));
+    let answer = |count, _: &str| Some(error(if count < 3 { "503 Slow Down" } else { "403 Forbidden" }, ""));
     let (result, heads) = exchange(amend, answer, async |store| store.has_marker(MARKER).await).await;
     let error = result.expect_err("it is refused").to_string();
     assert!(error.contains("the proxy 127.0.0.1:") && error.ends_with("it returned 403 Forbidden"), "{error}");
-    assert!(heads.len() == 1 && heads[0].starts_with("CONNECT store.invalid:443 "), "{heads:?}");
+    assert!(heads.len() == 3 && heads[0].starts_with("CONNECT store.invalid:443 "), "{heads:?}");
 }

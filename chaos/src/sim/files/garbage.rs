@@ -3,12 +3,12 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use antfarm_model::{GraphNo, NodeNo};
-use antfarm_scheduler::{InstanceId, InstanceState, State};
+use antfarm_model::{GraphNo, NodeNo, ObjectKey};
+use antfarm_scheduler::{AttemptId, InstanceId, InstanceState, State};
 use anyhow::{Context as _, ensure};
 use tokio::time::sleep;
 
-use super::store::{committed, prefix_of};
+use super::store::{committed, kept_failures, prefix_of};
 use super::{Files, backups};
 use crate::history::{Goal, ObjectEvent, What};
 use crate::sim::closing::await_goal;
@@ -54,11 +54,15 @@ async fn check(harness: &Harness, files: &Files, operator: &mut RecordWriter) ->
     Ok(())
 }
 
-/// The keys of removed graphs, and of the cluster's own attempts that cannot be committed any more. This does not use
-/// `State::may_need`, which is under test.
+/// The keys of removed graphs, and of the cluster's own attempts that are not kept and cannot be committed any more. This
+/// does not use `State::may_need`, which is under test.
 fn garbage(state: &State, mut keys: Vec<String>) -> Vec<String> {
     let own = state.namespace().map(|namespace| namespace.to_string());
-    let needed: BTreeSet<String> = committed(state).into_iter().map(prefix_of).collect();
+    let kept = kept_failures(state).into_keys().filter_map(|AttemptId { instance, fence }| {
+        let InstanceId { graph, node, index } = instance;
+        Some(ObjectKey { namespace: state.namespace()?, graph, node, index, fence })
+    });
+    let needed: BTreeSet<String> = committed(state).into_iter().chain(kept).map(prefix_of).collect();
     keys.retain(|key| {
         let parts: Vec<&str> = key.split('/').collect();
         let [namespace, "graphs", graph, kind, attempt, ..] = parts[..] else { return false };

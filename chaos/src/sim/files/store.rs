@@ -7,7 +7,8 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use antfarm_model::{GraphNo, Namespace, ObjectKey, Outputs};
-use antfarm_scheduler::{GraphRecord, State};
+use antfarm_protocol::session::Details;
+use antfarm_scheduler::{AttemptId, Ending, GraphRecord, Instance, InstanceId, State};
 use antfarm_store::{Backend, BackendError, Children, MemoryObjects};
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
@@ -112,18 +113,36 @@ pub(super) fn committed(state: &State) -> Vec<ObjectKey> {
 }
 
 fn committed_outputs(state: &State) -> Vec<Outputs> {
-    let (mut keys, retention) = (Vec::new(), state.settings().map(|it| it.policy).unwrap_or_default().retention);
-    let is_given_up = |graph: &GraphRecord| {
+    instances_with_files(state).filter_map(|(_, _, instance)| instance.outputs().copied()).collect()
+}
+
+/// The failed attempts of nodes with `keep_on_failure`, by their ids in the store, with the files that they reported.
+pub(super) fn kept_failures(state: &State) -> BTreeMap<AttemptId, Option<Outputs>> {
+    let mut kept = BTreeMap::new();
+    let all = instances_with_files(state);
+    for (graph, id, instance) in all.filter(|(graph, id, _)| graph.shape().options(id.node).launch.keeps_files()) {
+        for fence in instance.closed.iter().filter(|it| matches!(it.ending, Ending::Failed(_))).map(|it| it.fence) {
+            let details = instance.observed(fence).and_then(|it| serde_json::from_str(it.details.as_deref()?).ok());
+            let files = details.and_then(|details: Details| details.kept_files.map(|files| *files));
+            kept.extend(graph.as_assigned(AttemptId { instance: id, fence }).map(|attempt| (attempt, files)));
+        }
+    }
+    kept
+}
+
+fn instances_with_files(state: &State) -> impl Iterator<Item = (&GraphRecord, InstanceId, &Instance)> {
+    let retention = state.settings().map(|it| it.policy).unwrap_or_default().retention;
+    let is_given_up = move |graph: &GraphRecord| {
         state.has_expired_outputs(graph)
             && graph.finished_at.is_some_and(|(_, end)| end.plus(retention) < state.elapsed())
     };
-    for graph in state.graphs_from(GraphNo(0)).filter(|graph| graph.shape().has_outputs() && !is_given_up(graph)) {
-        for (node, _) in graph.shape().nodes() {
-            let instances = (0..graph.instance_count(node)).filter_map(|index| graph.instance(node, index));
-            keys.extend(instances.filter_map(|instance| instance.outputs().copied()));
-        }
-    }
-    keys
+    let graphs = state.graphs_from(GraphNo(0)).filter(move |graph| graph.shape().has_outputs() && !is_given_up(graph));
+    graphs.flat_map(|graph| {
+        let ids = graph.shape().nodes().flat_map(move |(node, _)| {
+            (0..graph.instance_count(node)).map(move |index| InstanceId { graph: graph.no, node, index })
+        });
+        ids.filter_map(move |id| Some((graph, id, graph.instance(id.node, id.index)?)))
+    })
 }
 
 impl SimulatedStore {
@@ -209,7 +228,8 @@ impl SimulatedStore {
         if !seen.insert((cluster, applied)) {
             return;
         }
-        for Outputs { key, bytes, .. } in committed_outputs(state) {
+        let kept = kept_failures(state).into_values().flatten();
+        for Outputs { key, bytes, .. } in committed_outputs(state).into_iter().chain(kept) {
             let names = (0..bytes.div_ceil(BLOCK_BYTES)).map(|block| block.to_string()).chain(["listing".to_owned()]);
             let first_sight = || (applied, names.into_iter().all(|name| written.contains(&(prefix_of(key) + &name))));
             let (last, _) = needed.entry((cluster, key)).or_insert_with(first_sight);

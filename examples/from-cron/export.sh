@@ -1,0 +1,2 @@
+echo "day,orders"
+echo "$1,17"

@@ -21,9 +21,6 @@ pub(crate) struct GraphFlow {
     /// Whether the graph's `defaults` have `near_inputs`.
     #[serde(default)]
     pub(crate) near_inputs: bool,
-    /// Whether the programs with outputs also have them as `keep_on_failure`, outside sub-graphs.
-    #[serde(default)]
-    pub(crate) keeps_failures: bool,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]

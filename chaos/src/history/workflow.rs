@@ -318,9 +318,6 @@ impl Step {
             }
             if self.has_outputs() {
                 node["outputs"] = output_directory(&self.id).into();
-                if !is_in_child && graph.flow.is_some_and(|flow| flow.keeps_failures) {
-                    node["keep_on_failure"] = node["outputs"].clone();
-                }
             }
         }
         node

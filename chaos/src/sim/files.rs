@@ -6,6 +6,8 @@ mod copies;
 mod directory;
 mod faults;
 mod garbage;
+#[cfg(test)]
+mod kept;
 mod store;
 #[cfg(test)]
 mod tests;

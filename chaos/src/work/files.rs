@@ -3,7 +3,8 @@
 use std::hash::{DefaultHasher, Hasher};
 use std::sync::LazyLock;
 
-use antfarm_client::{Client, ClientError};
+use antfarm_client::api::FileKind;
+use antfarm_client::{Client, ClientError, Page};
 use antfarm_files::Bundle;
 use antfarm_model::{ContentDigest, DEFAULT_BUNDLE_BYTES, FilePattern};
 use bytes::Bytes;
@@ -55,6 +56,20 @@ pub(crate) fn outputs((graph, node, index): (&str, &str, u32), fence: u64) -> Fi
         (format!("{}/{name}", output_directory(node)), format!("{child}{name} of {graph}[{index}]#{fence}"))
     };
     ["first".to_owned(), format!("only/{fence}"), "rest".to_owned()].map(file).into()
+}
+
+/// Reads all files of an instance.
+pub(crate) async fn download(client: &Client, graph: &str, instance: &str) -> Result<FileSet, ClientError> {
+    let mut files = FileSet::new();
+    let page = client.files(graph, instance, &Page::default()).await?;
+    for file in page.files.into_iter().filter(|file| file.kind() == FileKind::File) {
+        let (mut stream, mut bytes) = (client.read_file(graph, instance, &file.path).await?, Vec::new());
+        while let Some(chunk) = stream.next_chunk().await? {
+            bytes.extend(chunk);
+        }
+        files.insert(file.path, summary(&bytes));
+    }
+    Ok(files)
 }
 
 /// A file's value in a [`FileSet`].

@@ -50,9 +50,7 @@ pub(super) fn flow(id: String, setup: FlowSetup, random: &mut Random) -> Workflo
     }
     let max_parallel = has_limits.then(|| choose(&[2, 3], random));
     let near_inputs = setup.has_level_4 && Random::with_name(random.clone().next(), "near").percent(50);
-    let keeps_failures = setup.has_level_4 && Random::with_name(random.clone().next(), "keep").percent(50);
-    let flow = GraphFlow { cleans_up: random.percent(50), max_parallel, near_inputs, keeps_failures };
-    Workflow { id, flow: Some(flow), ..workflow }
+    Workflow { id, flow: Some(GraphFlow { cleans_up: random.percent(50), max_parallel, near_inputs }), ..workflow }
 }
 
 /// Gives half of the joins `when: any_succeeded`, and some of those the start of their branch as a second dependency.

@@ -56,7 +56,7 @@ async fn check(harness: &Harness, files: &Files, operator: &mut RecordWriter) ->
 
 /// The keys of removed graphs, and of the cluster's own attempts that are not kept and cannot be committed any more. This
 /// does not use `State::may_need`, which is under test.
-fn garbage(state: &State, mut keys: Vec<String>) -> Vec<String> {
+pub(super) fn garbage(state: &State, mut keys: Vec<String>) -> Vec<String> {
     let own = state.namespace().map(|namespace| namespace.to_string());
     let kept = kept_failures(state).into_keys().filter_map(|AttemptId { instance, fence }| {
         let InstanceId { graph, node, index } = instance;

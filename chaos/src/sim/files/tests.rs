@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::Trouble;
-use crate::history::{Evidence, LineKind, ObjectEvent, Record, What};
+use crate::history::{Evidence, LineKind};
 use crate::sim::features::{Feature, Features};
 use crate::sim::plan::{Fault, FaultAction, Plan, Victim};
 use crate::sim::report::Report;
@@ -43,25 +43,6 @@ fn twenty_seeds_together_exercise_inputs_downloads_deletions_and_late_writes() {
         !total.files.contains(&0)
     });
     assert!(complete, "{total}");
-}
-
-#[test]
-fn the_files_that_failed_attempts_keep_count_as_needed() {
-    let is_seen = (0..20).any(|seed| {
-        let plan = plan(seed, [Feature::Flows]);
-        let evidence = run(&plan).expect("it runs").evidence;
-        let needed = |record: &Record| {
-            let What::Object { event: ObjectEvent::Needed { prefix, .. } } = &record.what else { return None };
-            prefix.trim_end_matches('/').rsplit('-').next()?.parse().ok()
-        };
-        // Attempts that were assigned together share their fence.
-        let have_all_failed = |fence: u64| {
-            let mut ends = evidence.ledger.iter().filter(|line| line.fence == fence && line.event == LineKind::End);
-            ends.all(|line| line.exit.is_some())
-        };
-        evidence.records.iter().filter_map(needed).any(have_all_failed) && report_of_sound(&plan).files[0] > 0
-    });
-    assert!(is_seen);
 }
 
 #[test]

@@ -1,12 +1,11 @@
 //! What an operator does with a workflow that has files: it downloads the outputs, and may delete the graph.
 
-use antfarm_client::api::{FileKind, ProblemType};
-use antfarm_client::{ClientError, Page};
+use antfarm_client::api::ProblemType;
 
 use super::WorkflowOperator;
 use crate::history::{FileSet, RunEnd, Step, Workflow, WorkflowEvent};
 use crate::work::OperatorContext;
-use crate::work::files::summary;
+use crate::work::files::download;
 
 /// The percentage of workflows that are deleted after their last run.
 const DELETE_PERCENT: u64 = 60;
@@ -20,7 +19,7 @@ impl<S: OperatorContext> WorkflowOperator<S> {
         for one in end.instances.iter().filter(|one| step(&one.node).is_some_and(has_outputs)) {
             let Some(fence) = end.results.get(&one.id).and_then(|result| result["fence"].as_u64()) else { continue };
             let (run, instance) = (end.run, one.id.clone());
-            match download(self.context.client(), &spec.id, &instance).await {
+            match download(&self.context.client(), &spec.id, &instance).await {
                 Ok(files) => self.record(WorkflowEvent::Downloaded { run, instance, files }),
                 Err(error) if error.is_problem(ProblemType::FilesGone) => {
                     self.record(WorkflowEvent::FilesGone { instance, fence });
@@ -40,17 +39,4 @@ impl<S: OperatorContext> WorkflowOperator<S> {
             let _ = self.client.delete_graph(&self.graph).await; // the graph may stay
         }
     }
-}
-
-async fn download(client: antfarm_client::Client, graph: &str, instance: &str) -> Result<FileSet, ClientError> {
-    let mut files = FileSet::new();
-    let page = client.files(graph, instance, &Page::default()).await?;
-    for file in page.files.into_iter().filter(|file| file.kind() == FileKind::File) {
-        let (mut stream, mut bytes) = (client.read_file(graph, instance, &file.path).await?, Vec::new());
-        while let Some(chunk) = stream.next_chunk().await? {
-            bytes.extend(chunk);
-        }
-        files.insert(file.path, summary(&bytes));
-    }
-    Ok(files)
 }

@@ -172,7 +172,7 @@ impl EventLoop {
 
     /// Handles timers, commits the journal, and then starts attempts and sends messages.
     fn end_iteration(&mut self) -> Result<(), StorageError> {
-        let Self { env, cluster, attempts, logs, exchange, shutdown, .. } = self;
+        let Self { cluster, attempts, logs, shutdown, .. } = self;
         attempts.enforce_lease();
         let has_disk_changed = attempts.check_disk(cluster)?;
         attempts.fill_slots(cluster)?;
@@ -187,7 +187,6 @@ impl EventLoop {
         }
         logs.follow_cluster(cluster.bound_uid(), cluster.restore_base(), attempts.table());
         logs.release_ended();
-        exchange.send_reports(attempts.files(), attempts.table(), cluster.sessions(), env.monotonic());
         self.send_messages();
         self.report_workers();
         self.report_disk(has_disk_changed);
@@ -195,12 +194,14 @@ impl EventLoop {
     }
 
     fn send_messages(&mut self) {
-        let Self { env, cluster, attempts, batch, .. } = self;
+        let Self { env, cluster, attempts, batch, exchange, .. } = self;
+        let now = env.monotonic();
         // The report of an upload must not overtake its attempt's start.
-        let results = cluster.sessions().queued_results().filter(|_| !attempts.table().may_have_transfers());
-        if !batch.delays(results, attempts.table().unstarted_count(), env.monotonic()) {
+        let results = cluster.sessions().queued_results().filter(|_| exchange.due_in(now) != Some(Duration::ZERO));
+        if !batch.delays(results, attempts.table().unstarted_count(), now) {
             attempts.send_reports(cluster);
         }
+        exchange.send_reports(attempts.files(), attempts.table(), cluster.sessions(), now);
     }
 
     fn report_workers(&mut self) {
@@ -350,7 +351,7 @@ impl EventLoop {
                 let is_program = attempts.table().find(&attempt).is_none_or(Running::outlives_forager);
                 logs.ended(attempt, log, is_success, is_program);
                 attempts.ended(attempt, end, details, cluster)?;
-                if attempts.table().find(&attempt).is_some_and(Running::is_uploading) {
+                if attempts.must_report_upload(&attempt) {
                     exchange.report_transfers();
                 }
             }

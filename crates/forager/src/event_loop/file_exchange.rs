@@ -12,7 +12,8 @@ use super::sessions::Sessions;
 use super::table::AttemptTable;
 use crate::files::{Files, Request};
 
-/// The interval between reports of progress. A download that takes less is never reported.
+/// The interval between reports of progress. A download that takes less is never reported, nor is such an upload of
+/// a brief attempt.
 const REPORT_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The maximum number of errors in one report, so that it fits into a frame.

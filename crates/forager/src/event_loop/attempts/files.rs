@@ -1,6 +1,7 @@
 //! The phases that files add to an attempt: a download before its start, and an upload after its program's end.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use antfarm_model::{EffectClass, Outputs};
 use antfarm_protocol::session::{Assignment, AttemptEnd, Ending, Failure};
@@ -15,6 +16,12 @@ use crate::journal::Record;
 
 /// The maximum length of the reason why no files were kept. All details of an attempt must fit into 1 KiB of JSON.
 const KEEP_ERROR_BYTES: usize = 300;
+
+/// An attempt is brief if its program ends within this time after it took its slot.
+const BRIEF: Duration = Duration::from_millis(100);
+
+/// A time limit of this length cannot pass before the regular report of transfers has listed a brief attempt.
+const DISTANT_LIMIT_MS: u64 = 60_000;
 
 impl Attempts {
     pub(in crate::event_loop) fn files(&self) -> &Files {
@@ -86,6 +93,13 @@ impl Attempts {
         }
     }
 
+    /// Whether the attempt has an upload of which the leader must learn at once, to stop its timeout.
+    pub(in crate::event_loop) fn must_report_upload(&self, attempt: &AttemptRef) -> bool {
+        let Some(running) = self.table.find(attempt).filter(|running| running.is_uploading()) else { return false };
+        let took = self.now.saturating_sub(running.began);
+        !running.assign.as_ref().is_some_and(|assign| can_wait(took, assign.task.timeout_ms, assign.deadline_ms))
+    }
+
     /// Reports the end of an attempt, unless it is a failure that must first store its `keep_on_failure`.
     pub(super) fn keep_files_or_close(
         &mut self,
@@ -150,5 +164,24 @@ impl Attempts {
             return Ok(());
         }
         self.close_running(AttemptEnd { ending: Ending::Cancelled { started: true }, ..end }, cluster)
+    }
+}
+
+/// Whether an upload can wait for the regular report of transfers. Most brief attempts end before that, which saves a
+/// log entry on every queen.
+fn can_wait(took: Duration, timeout_ms: u64, deadline_ms: Option<u64>) -> bool {
+    took < BRIEF && timeout_ms.min(deadline_ms.unwrap_or(u64::MAX)) >= DISTANT_LIMIT_MS
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_brief_attempt_that_is_far_from_its_time_limits_delays_the_report_of_its_upload() {
+        let ms = Duration::from_millis;
+        assert!(can_wait(ms(99), 60_000, None) && can_wait(ms(0), 600_000, Some(60_000)));
+        assert!(!can_wait(ms(100), 600_000, None));
+        assert!(!can_wait(ms(0), 59_999, None) && !can_wait(ms(0), 600_000, Some(59_999)));
     }
 }

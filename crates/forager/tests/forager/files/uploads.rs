@@ -66,6 +66,20 @@ async fn an_outage_delays_an_upload_and_a_timeout_does_not_cancel_it() {
 }
 
 #[tokio::test]
+async fn even_a_quick_upload_is_reported_if_the_timeout_is_near() {
+    let mut farm = Farm::new().await;
+    let (_forager, mut session) = farm.start().await;
+    let mut assign = task(10);
+    Arc::make_mut(&mut assign.work).timeout_ms = 50_000;
+    farm.producer(&mut session, assign).await.succeed();
+    let upload = |extension| match extension {
+        Extension::Transfers(listed) => listed.transfers.into_iter().find(|transfer| transfer.upload),
+        _ => None,
+    };
+    assert_eq!(session.extension(upload).await.attempt, attempt(10));
+}
+
+#[tokio::test]
 async fn an_upload_outlives_the_lease() {
     let mut farm = Farm::new().await;
     let _forager = farm.launch().await;

@@ -44,6 +44,12 @@ pub trait Backend: Send + Sync + 'static {
     /// Creates or replaces an object atomically.
     fn put<'a>(&'a self, key: &'a str, bytes: Bytes) -> BoxFuture<'a, Result<(), BackendError>>;
 
+    /// Like [`Self::put`], for bytes that this machine keeps elsewhere, so that a backend should not cache them too.
+    #[doc(hidden)]
+    fn put_uncached<'a>(&'a self, key: &'a str, bytes: Bytes) -> BoxFuture<'a, Result<(), BackendError>> {
+        self.put(key, bytes)
+    }
+
     /// Like [`Self::put`], for an object that need not fit in memory. On S3, all parts but the last must have one size of
     /// at least 5 MiB. The store cannot repeat this call, so a backend repeats each part by itself.
     ///

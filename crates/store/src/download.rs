@@ -147,8 +147,13 @@ impl Store {
             let (plan, moved) = download.move_whole_files(plan, access, root).await?;
             let plan = Arc::new(plan);
             progress.begin(plan.bytes);
-            let blocks = plan.steps.iter().map(|step| (Name::Object(step.digest), step.length)).collect();
-            let should_cache = (moved == 0 || !plan.steps.is_empty()) && cache.prepare(plan.space, blocks).await;
+            self.pool.linger(plan.bytes, &self.env);
+            // Such files enter the cache whole, and concurrent readers of a directory share the page cache.
+            let wants_blocks = !(self.is_directory && access == Access::ReadOnly && plan.has_only_large_files());
+            let steps = plan.steps.iter().filter(|_| wants_blocks);
+            let blocks = steps.map(|step| (Name::Object(step.digest), step.length)).collect();
+            let has_room = (moved == 0 || !plan.steps.is_empty()) && cache.prepare(plan.space, blocks).await;
+            let should_cache = wants_blocks && has_room;
 
             let writer = Writer::start(root, Arc::clone(&plan), access, self.env.clone()).await?;
             let mut written = 0;

@@ -50,7 +50,7 @@ pub use markers::Identity;
 pub use requests::Operation;
 pub use store::{Store, Usage};
 pub use transfer::{Progress, ProgressSnapshot};
-pub use upload::UploadError;
+pub use upload::{Originals, UploadError};
 
 /// Locks a mutex whose value stays valid if a holder panics.
 fn lock<T>(mutex: &std::sync::Mutex<T>) -> std::sync::MutexGuard<'_, T> {

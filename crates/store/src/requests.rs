@@ -85,6 +85,10 @@ impl Store {
         self.record_write(self.request(Operation::Put, || self.backend.put(key, bytes.clone())).await)
     }
 
+    pub(crate) async fn put_uncached(&self, key: &str, bytes: Bytes) -> Result<(), StoreError> {
+        self.record_write(self.request(Operation::Put, || self.backend.put_uncached(key, bytes.clone())).await)
+    }
+
     /// Counts as one request, however many parts there are.
     pub(crate) async fn put_parts(&self, key: &str, parts: BoxStream<'_, Bytes>) -> Result<(), StoreError> {
         let result = self.observe(Operation::Put, self.backend.put_parts(key, parts)).await;

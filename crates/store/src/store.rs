@@ -37,6 +37,7 @@ pub struct Store {
     pub(crate) env: Env,
     pub(crate) memory: Memory,
     pub(crate) pool: Pool,
+    pub(crate) is_directory: bool,
 }
 
 /// A number of objects and their total size.
@@ -58,20 +59,22 @@ impl Store {
     /// Builds the client of a configured store, without any I/O.
     pub fn open(config: &StoreConfig, env: Env) -> Result<Self, ConfigError> {
         let pool = Pool::default();
-        let backend: Arc<dyn Backend> = match config.location()? {
-            Location::Directory(root) => Arc::new(DirectoryBackend::new(root, env.clone())),
+        let location = config.location()?;
+        let is_directory = matches!(location, Location::Directory(_));
+        let backend: Arc<dyn Backend> = match location {
+            Location::Directory(root) => Arc::new(DirectoryBackend::new(root, pool.clone(), env.clone())),
             Location::Bucket { name, prefix } => {
                 Arc::new(S3Backend::new(config, name, prefix, process_variables(), pool.clone(), env.clone()))
             }
         };
-        Ok(Self { pool, ..Self::with_backend(backend, &config.url, env) })
+        Ok(Self { pool, is_directory, ..Self::with_backend(backend, &config.url, env) })
     }
 
     /// Builds a store on any backend. `name` takes the place of the URL in messages.
     pub fn with_backend(backend: Arc<dyn Backend>, name: &str, env: Env) -> Self {
         let (observer, failed_write, pool) = Default::default();
         let (patience, memory) = (Patience::Quick, Memory::new());
-        Self { backend, url: name.into(), patience, observer, failed_write, env, memory, pool }
+        Self { backend, url: name.into(), patience, observer, failed_write, env, memory, pool, is_directory: false }
     }
 
     /// Passes all requests through the backend that `wrap` returns.

@@ -73,6 +73,7 @@ struct Observed {
     /// The size of the objects that are being written.
     put_bytes: AtomicU64,
     peak_put_bytes: AtomicU64,
+    uncached_keys: Mutex<Vec<String>>,
 }
 
 #[derive(Default)]
@@ -109,6 +110,11 @@ impl Backend for Observed {
             admitted?;
             self.memory.put(key, bytes).await
         })
+    }
+
+    fn put_uncached<'a>(&'a self, key: &'a str, bytes: Bytes) -> BoxFuture<'a, Result<(), BackendError>> {
+        lock(&self.uncached_keys).push(key.to_owned());
+        self.put(key, bytes)
     }
 
     fn get<'a>(

@@ -12,6 +12,7 @@ use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 
+use crate::cache::MIN_FILE_BYTES;
 use crate::listing::{BLOCK_BYTES, MAX_LISTING_BYTES, block_span};
 use crate::transfer::{Buffer, Interruption, Retries};
 use crate::{Progress, Store, keys, lock};
@@ -19,6 +20,16 @@ use reader::Reader;
 
 /// The number of blocks that one upload sends at a time.
 const CONCURRENT_BLOCKS: usize = 4;
+
+/// What becomes of an attempt's files after their upload.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[doc(hidden)]
+pub enum Originals {
+    /// Readers on this machine get them from the store.
+    Removed,
+    /// The large ones enter the cache, so a second copy in the page cache would only displace other data.
+    Cached,
+}
 
 /// Why outputs cannot be stored. An outage of the store is not an error, because the upload waits for its end.
 #[derive(Debug, thiserror::Error)]
@@ -67,13 +78,34 @@ impl Store {
         patterns: &'a [FilePattern],
         progress: &'a Progress,
     ) -> BoxFuture<'a, Result<Outputs, UploadError>> {
+        self.upload_for(Originals::Removed, key, root, patterns, progress)
+    }
+
+    /// Like [`upload`](Self::upload), whatever becomes of the files.
+    #[doc(hidden)]
+    pub fn upload_for<'a>(
+        &'a self,
+        originals: Originals,
+        key: ObjectKey,
+        root: &'a Path,
+        patterns: &'a [FilePattern],
+        progress: &'a Progress,
+    ) -> BoxFuture<'a, Result<Outputs, UploadError>> {
         let (root, patterns) = (root.to_owned(), patterns.to_vec());
         Box::pin(async move {
             let reader = self.env.blocking(move || Reader::new(root, &patterns)).await?;
             let total = reader.bytes();
             progress.begin(total);
-            let mut upload =
-                Upload { store: self, key, progress, reader: Arc::new(Mutex::new(reader)), total, stored: 0 };
+            self.pool.linger(total, &self.env);
+            let mut upload = Upload {
+                store: self,
+                originals,
+                key,
+                progress,
+                reader: Arc::new(Mutex::new(reader)),
+                total,
+                stored: 0,
+            };
             let mut retries = Retries::new(self, progress);
             while retries.repeat(upload.put_objects().await).await? {}
             let (outputs, _) = lock(&upload.reader).finish(key)?;
@@ -84,6 +116,7 @@ impl Store {
 
 struct Upload<'a> {
     store: &'a Store,
+    originals: Originals,
     key: ObjectKey,
     progress: &'a Progress,
     reader: Arc<Mutex<Reader>>,
@@ -110,9 +143,15 @@ impl Upload<'_> {
             };
             store.env.blocking(read).await.map(|block| (keys::block(key, number), block, length))
         };
+        let is_cached = self.originals == Originals::Cached;
         let put = |object: Result<(String, Bytes, u64), UploadError>| async move {
             let (name, bytes, length) = object.map_err(Interruption::Failure)?;
-            store.put(&name, bytes).await.map(|()| length).map_err(Interruption::Outage)
+            let stored = if is_cached && length >= MIN_FILE_BYTES {
+                store.put_uncached(&name, bytes).await
+            } else {
+                store.put(&name, bytes).await
+            };
+            stored.map(|()| length).map_err(Interruption::Outage)
         };
         let mut stored = stream::iter(self.stored..=blocks).then(read).map(put).buffered(CONCURRENT_BLOCKS).boxed();
         while let Some(length) = stored.try_next().await? {

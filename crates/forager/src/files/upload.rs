@@ -8,7 +8,7 @@ use antfarm_files::{Filter, SelectError, select};
 use antfarm_model::{FilePattern, Namespace, ObjectKey, Outputs};
 use antfarm_protocol::session::{Failure, Files, Task};
 use antfarm_protocol::{AttemptRef, FailureKind};
-use antfarm_store::UploadError;
+use antfarm_store::{Originals, UploadError};
 
 use super::transfer::{Meter, Transfer, unless_cancelled};
 use super::{Context, FilesEvent};
@@ -67,9 +67,9 @@ pub(super) fn start(
         let key = ObjectKey { namespace: wanted.namespace, graph, node, index, fence };
         let uploaded = async {
             match purpose {
-                Purpose::Outputs => {
-                    upload(&context, key, &path, &wanted.patterns, &meter).await.map_err(|error| failure_of(&error))
-                }
+                Purpose::Outputs => upload(&context, key, (&path, Originals::Removed), &wanted.patterns, &meter)
+                    .await
+                    .map_err(|error| failure_of(&error)),
                 Purpose::CachedOutputs => upload_and_cache(&context, key, &path, &wanted.patterns, &meter)
                     .await
                     .map_err(|error| failure_of(&error)),
@@ -95,7 +95,7 @@ async fn upload_and_cache(
 ) -> Result<Outputs, UploadError> {
     let (cache, root, watched) = (context.cache.clone(), path.to_owned(), patterns.to_vec());
     context.env.blocking(move || cache.watch_outputs(&root, &watched)).await;
-    let outputs = upload(context, key, path, patterns, meter).await?;
+    let outputs = upload(context, key, (path, Originals::Cached), patterns, meter).await?;
     context.cache.outputs_stored(path, outputs.listing);
     Ok(outputs)
 }
@@ -120,7 +120,8 @@ async fn keep(
     if matching.is_empty() {
         return Err("`keep_on_failure` matches no file".to_owned());
     }
-    match tokio::time::timeout(KEEP_TIMEOUT, upload(context, key, &path, &matching, meter)).await {
+    match tokio::time::timeout(KEEP_TIMEOUT, upload(context, key, (&path, Originals::Removed), &matching, meter)).await
+    {
         Ok(uploaded) => uploaded.map_err(|error| error.to_string()),
         Err(_) => Err(format!("the store did not take them within {} s", KEEP_TIMEOUT.as_secs())),
     }
@@ -131,7 +132,7 @@ async fn keep(
 async fn upload(
     context: &Context,
     key: ObjectKey,
-    path: &Path,
+    (path, originals): (&Path, Originals),
     patterns: &[FilePattern],
     meter: &Meter,
 ) -> Result<Outputs, UploadError> {
@@ -139,7 +140,7 @@ async fn upload(
     loop {
         let store = context.store.verified(meter).await;
         let progress = meter.begin_try();
-        match context.store.while_verified(store.upload(key, path, patterns, &progress)).await {
+        match context.store.while_verified(store.upload_for(originals, key, path, patterns, &progress)).await {
             Some(Err(error)) if !error.is_permanent() && tries < LOCAL_TRIES => {
                 tracing::warn!(path = %path.display(), %error, "cannot read an attempt's outputs; retrying");
                 meter.set_delay(Some(error.to_string()));

@@ -1,5 +1,6 @@
 //! A store in a directory, which several machines and users may share.
 
+mod object;
 mod parts;
 
 use std::collections::BTreeSet;
@@ -7,7 +8,7 @@ use std::fs::{self, File, Permissions};
 use std::io::{self, ErrorKind};
 use std::ops::Range;
 use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, SystemTime};
 
@@ -17,12 +18,13 @@ use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use futures_util::stream::BoxStream;
 use object_store::local::LocalFileSystem;
-use tokio::sync::Semaphore;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::timeout;
 
 use super::{Backend, BackendError, Children, adapter, write_allowance};
 use crate::pool::Pool;
 use crate::{keys, lock};
+use object::Pages;
 
 /// A call into a hung file system keeps its thread even after a timeout, so their number is bounded.
 const MAX_REQUESTS: usize = 32;
@@ -58,15 +60,16 @@ pub(crate) struct DirectoryBackend {
     env: Env,
     requests: Arc<Semaphore>,
     durable: Arc<Durable>,
+    pool: Pool,
 }
 
 /// The directories whose own entries this process has synced, by device, inode and time of creation.
 type Durable = Mutex<BTreeSet<(u64, u64, SystemTime)>>;
 
 impl DirectoryBackend {
-    pub(crate) fn new(root: &Path, env: Env) -> Self {
-        let requests = directory_requests(env.memory_limit());
-        Self { root: root.into(), env, requests: Arc::new(Semaphore::new(requests)), durable: Arc::default() }
+    pub(crate) fn new(root: &Path, pool: Pool, env: Env) -> Self {
+        let requests = Arc::new(Semaphore::new(directory_requests(env.memory_limit())));
+        Self { root: root.into(), env, requests, durable: Arc::default(), pool }
     }
 
     /// Runs a request as a task of its own, which keeps its permit until the file system returns.
@@ -75,55 +78,63 @@ impl DirectoryBackend {
         limit: Duration,
         request: impl Future<Output = Result<T, BackendError>> + Send + 'static,
     ) -> BoxFuture<'_, Result<T, BackendError>> {
-        let run = async {
-            let permit = Arc::clone(&self.requests).acquire_owned().await.expect("the semaphore is never closed");
-            let task = async move {
+        Box::pin(self.admit(limit, move |permit| {
+            self.env.within(async move {
                 let _permit = permit;
                 request.await
-            };
-            self.env.within(task).await
-        };
-        Box::pin(async move {
-            let late = |_| BackendError::new(format_args!("no response within {} s", limit.as_secs()));
-            timeout(limit, run).await.map_err(late)?
-        })
+            })
+        }))
     }
 
-    async fn blocking<T: Send + 'static>(
+    /// Runs a request that is one blocking call, which gets the root.
+    async fn call<T: Send + 'static>(
         &self,
+        limit: Duration,
         work: impl FnOnce(&Path) -> io::Result<T> + Send + 'static,
     ) -> Result<T, BackendError> {
         let root = Arc::clone(&self.root);
-        self.env.blocking(move || work(&root)).await.map_err(BackendError::new)
+        self.admit(limit, move |permit| {
+            self.env.blocking(move || {
+                let _permit = permit;
+                work(&root).map_err(BackendError::new)
+            })
+        })
+        .await
+    }
+
+    async fn admit<T, F: Future<Output = Result<T, BackendError>>>(
+        &self,
+        limit: Duration,
+        start: impl FnOnce(OwnedSemaphorePermit) -> F,
+    ) -> Result<T, BackendError> {
+        let run = async {
+            start(Arc::clone(&self.requests).acquire_owned().await.expect("the semaphore is never closed")).await
+        };
+        let late = |_| BackendError::new(format_args!("no response within {} s", limit.as_secs()));
+        timeout(limit, run).await.map_err(late)?
     }
 
     /// Resolves the root for each request, because it can be mounted or replaced at any time. `None` if it is missing.
     async fn open(&self) -> Result<Option<LocalFileSystem>, BackendError> {
-        let opened = self.blocking(|root| Ok(root.try_exists()?.then(|| LocalFileSystem::new_with_prefix(root))));
-        opened.await?.transpose().map_err(|error| adapter::describe(&error))
+        let root = Arc::clone(&self.root);
+        let open = move || root.try_exists().map(|exists| exists.then(|| LocalFileSystem::new_with_prefix(root)));
+        self.env.blocking(open).await.map_err(BackendError::new)?.transpose().map_err(|error| adapter::describe(&error))
     }
 
-    async fn write(self, key: String, bytes: Bytes) -> Result<(), BackendError> {
-        let (path, durable, again) = (key.clone(), Arc::clone(&self.durable), Arc::clone(&self.durable));
-        let prepared = self.blocking(move |root| {
-            check_in_use(root, &path)?;
-            create_parents(root, &path, &durable)?;
-            Ok(LocalFileSystem::new_with_prefix(root))
-        });
-        let files = prepared.await?.map_err(|error| adapter::describe(&error))?;
-        adapter::put(&files.with_fsync(keys::must_be_durable(&key)), &key, bytes).await?;
-        self.blocking(move |root| {
-            // If a deletion removed the parents in between, `put` has created them with the umask.
-            create_parents(root, &key, &again)?;
-            set_mode(&root.join(key), mode(root)? & FILE_BITS)
-        })
-        .await
+    async fn write(&self, key: &str, bytes: Bytes, pages: Pages) -> Result<(), BackendError> {
+        let (key, durable) = (adapter::path(key)?, Arc::clone(&self.durable));
+        let limit = REQUEST_TIMEOUT + write_allowance(&bytes);
+        self.call(limit, move |root| object::write(root, key.as_ref(), &bytes, pages, &durable)).await
     }
 }
 
 impl Backend for DirectoryBackend {
     fn put<'a>(&'a self, key: &'a str, bytes: Bytes) -> BoxFuture<'a, Result<(), BackendError>> {
-        self.request(REQUEST_TIMEOUT + write_allowance(&bytes), self.clone().write(key.to_owned(), bytes))
+        Box::pin(self.write(key, bytes, Pages::Keep))
+    }
+
+    fn put_uncached<'a>(&'a self, key: &'a str, bytes: Bytes) -> BoxFuture<'a, Result<(), BackendError>> {
+        Box::pin(self.write(key, bytes, Pages::Release))
     }
 
     fn put_parts<'a>(&'a self, key: &'a str, parts: BoxStream<'a, Bytes>) -> BoxFuture<'a, Result<(), BackendError>> {
@@ -136,10 +147,11 @@ impl Backend for DirectoryBackend {
         range: Option<Range<u64>>,
         max_bytes: u64,
     ) -> BoxFuture<'a, Result<Option<Bytes>, BackendError>> {
-        let (this, key) = (self.clone(), key.to_owned());
-        self.request(REQUEST_TIMEOUT, async move {
-            let Some(files) = this.open().await? else { return Ok(None) };
-            adapter::get(&files, &key, range, max_bytes, &Pool::default()).await
+        Box::pin(async move {
+            let (key, pool) = (adapter::path(key)?, self.pool.clone());
+            let Range { start, end } = range.unwrap_or(0..u64::MAX);
+            let range = start..end.min(start.saturating_add(max_bytes));
+            self.call(REQUEST_TIMEOUT, move |root| object::read(&root.join(key.as_ref()), range, &pool)).await
         })
     }
 
@@ -160,13 +172,13 @@ impl Backend for DirectoryBackend {
     }
 
     fn remove_leftovers<'a>(&'a self, prefix: &'a str) -> BoxFuture<'a, Result<(), BackendError>> {
-        let (this, prefix) = (self.clone(), prefix.to_owned());
+        let prefix = prefix.to_owned();
         let remove = move |root: &Path| match fs::remove_dir_all(root.join(prefix)) {
             // A late upload keeps the directory in the listing, so the next sweep finds it.
             Err(error) if matches!(error.kind(), ErrorKind::NotFound | ErrorKind::DirectoryNotEmpty) => Ok(()),
             result => result,
         };
-        self.request(REQUEST_TIMEOUT, async move { this.blocking(remove).await })
+        Box::pin(self.call(REQUEST_TIMEOUT, remove))
     }
 }
 
@@ -188,28 +200,32 @@ fn check_in_use(root: &Path, key: &str) -> io::Result<()> {
 }
 
 /// Creates an object's directories with the root's permissions, whatever the umask is.
-fn create_parents(root: &Path, key: &str, durable: &Durable) -> io::Result<()> {
-    let bits = mode(root)? & DIRECTORY_BITS | 0o700;
-    // Modes are set from the top down, so the last directory shows whether all are ready.
-    let is_ready = |last: &Path| mode(last).is_ok_and(|found| found == bits);
-    if !keys::must_be_durable(key) && root.join(key).parent().is_some_and(is_ready) {
-        return Ok(());
-    }
-    let mut parent = root.to_owned();
-    for name in key.split('/').take(key.matches('/').count()) {
-        let directory = parent.join(name);
-        let bits = if keys::is_backup(key) && parent != root { bits & !OTHERS_BITS } else { bits };
-        match fs::create_dir(&directory) {
-            Err(error) if error.kind() != ErrorKind::AlreadyExists => return Err(error),
-            Ok(()) | Err(_) => set_mode(&directory, bits)?,
-        }
-        // A log's upload may have created the directory, so its existence does not show that it is durable.
-        if keys::must_be_durable(key) {
-            sync_entry(&parent, &directory, durable)?;
-        }
-        parent = directory;
-    }
-    Ok(())
+fn create_parents(root: &Path, key: &str) -> io::Result<()> {
+    let inherited = mode(root)? & DIRECTORY_BITS | 0o700;
+    let with_bits = |directory: &Path| {
+        let is_private = keys::is_backup(key) && directory.iter().nth(1).is_some();
+        (root.join(directory), if is_private { inherited & !OTHERS_BITS } else { inherited })
+    };
+    // Modes are set from the top down, so a directory that is ready shows that those above it are.
+    let is_missing = |(directory, bits): &(PathBuf, u32)| !mode(directory).is_ok_and(|found| found == *bits);
+    let missing: Vec<_> = parents(key).map(with_bits).take_while(is_missing).collect();
+    missing.iter().rev().try_for_each(|(directory, bits)| match fs::create_dir(directory) {
+        Err(error) if error.kind() != ErrorKind::AlreadyExists => Err(error),
+        Ok(()) | Err(_) => set_mode(directory, *bits),
+    })
+}
+
+/// Makes an object's name durable. Another writer may have created its directories, so their existence does not show
+/// that they are durable.
+fn sync_parents(root: &Path, key: &str, durable: &Durable) -> io::Result<()> {
+    let parent = |path: &Path| root.join(path.parent().unwrap_or(path));
+    File::open(parent(Path::new(key)))?.sync_all()?;
+    parents(key).try_for_each(|directory| sync_entry(&parent(directory), &root.join(directory), durable))
+}
+
+/// The directories of an object below the root, from the innermost on.
+fn parents(key: &str) -> impl Iterator<Item = &Path> {
+    Path::new(key).ancestors().skip(1).take(key.matches('/').count())
 }
 
 /// Makes a directory's entry in its parent durable. The time of creation tells it from a later one with the same inode.

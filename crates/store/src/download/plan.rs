@@ -33,6 +33,11 @@ pub(super) struct Plan {
 }
 
 impl Plan {
+    /// Whether all bytes belong to files that the cache may keep whole.
+    pub(super) fn has_only_large_files(&self) -> bool {
+        self.large.iter().map(|file| file.size).sum::<u64>() == self.bytes
+    }
+
     /// Leaves out the large files that `place` has put into the directory, and returns their size.
     pub(super) fn omit(&mut self, mut place: impl FnMut(&WholeFile) -> bool) -> u64 {
         let (mut paths, mut space, mut bytes) = (BTreeSet::new(), Space::default(), 0);

@@ -5,7 +5,7 @@ use std::os::unix::fs::PermissionsExt as _;
 use antfarm_env::SystemEnvironment;
 
 use super::*;
-use crate::{StoreConfig, Usage, keys};
+use crate::{Access, Originals, StoreConfig, Usage, keys};
 
 fn file_store(root: &Path) -> Store {
     let config = StoreConfig::new(format!("file://{}", root.display()));
@@ -140,4 +140,51 @@ async fn the_partial_file_of_a_killed_writer_goes_with_its_attempt() -> Result<(
     store.delete_attempt(key(1)).await?;
     assert!(!root.path().join(keys::attempt(key(1))).exists());
     Ok(())
+}
+
+#[tokio::test]
+async fn a_write_avoids_the_partial_file_of_another_writer_and_leaves_none() -> Result<(), crate::StoreError> {
+    let (block, listing) = (keys::block(key(1), 0), keys::listing(key(1)));
+    let root = tree(&[(&format!("{block}#1"), b"partial"), (&format!("{listing}/in-the-way"), b"")]);
+    let store = file_store(root.path());
+    store.put(&block, "whole".into()).await?;
+    store.put(&listing, "whole".into()).await.expect_err("a directory has its name");
+    assert_eq!(store.get(&block, None, 9).await?, Some("whole".into()));
+    assert_eq!(store.get(&listing, None, 9).await?, None);
+    assert_eq!(read(&root, &format!("{block}#1")), b"partial");
+    assert_eq!(fs::read_dir(root.path().join(keys::attempt(key(1)))).expect("it exists").count(), 3);
+    Ok(())
+}
+
+#[tokio::test]
+async fn a_key_cannot_leave_the_directory() {
+    let parent = tree(&[("outside", b"kept")]);
+    let store = file_store(&parent.path().join("store"));
+    store.write_marker(MARKER).await.expect("it is available");
+    store.put("../outside", "x".into()).await.expect_err("the key is invalid");
+    store.get("../outside", None, 9).await.expect_err("the key is invalid");
+    assert_eq!(read(&parent, "outside"), b"kept");
+}
+
+#[tokio::test]
+async fn only_large_read_only_inputs_from_a_directory_bypass_the_cache_of_blocks() {
+    // Outputs of this size are not fetched beside their listing.
+    let (parent, large, progress) = (directory(), noise(1, 2 << 20), Progress::default());
+    let [memory, files] = stores(&parent).await;
+    let (alone, mixed) = (tree(&[("a", &large)]), tree(&[("a", &large), ("b", b"b")]));
+    let cases = [
+        (&files, Access::ReadOnly, &alone, false),
+        (&files, Access::ReadOnly, &mixed, true),
+        (&files, Access::Writable, &alone, true),
+        (&memory, Access::ReadOnly, &alone, true),
+    ];
+    for (store, access, root, is_cached) in cases {
+        let outputs = store.upload_for(Originals::Cached, key(1), root.path(), &patterns("."), &progress).await;
+        let (sources, copy, cache_dir) = ([source(outputs.expect("they are valid"))], directory(), directory());
+        let cache = Cache::new(cache_dir.path().to_owned(), u64::MAX, u64::MAX, env());
+        store.download_for(access, &sources, copy.path(), &cache, &progress).await.expect("it is stored");
+        assert!(read(&copy, "a") == read(root, "a"));
+        let listing_and_blocks = fs::read_dir(cache_dir.path()).expect("it exists").count();
+        assert_eq!(listing_and_blocks, 1 + usize::from(is_cached), "{store:?} {access:?}");
+    }
 }

@@ -1,16 +1,15 @@
 //! Writes a large object to a directory part by part, under another name until it is complete.
 
 use std::fs::{self, File};
-use std::io::{self, Write as _};
+use std::io::Write as _;
 use std::path::Path;
 use std::sync::Arc;
-use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::StreamExt as _;
 use futures_util::stream::BoxStream;
 
-use super::{DirectoryBackend, FILE_BITS, REQUEST_TIMEOUT, check_in_use, create_parents, mode, set_mode};
+use super::{DirectoryBackend, FILE_BITS, REQUEST_TIMEOUT, check_in_use, create_parents, mode, set_mode, sync_parents};
 use crate::backend::{BackendError, PARTIAL, write_allowance};
 
 impl DirectoryBackend {
@@ -20,43 +19,33 @@ impl DirectoryBackend {
         if written.is_err() {
             let partial = partial_key(key);
             // The first error is the one to report.
-            let _ = self.step(REQUEST_TIMEOUT, move |root| fs::remove_file(root.join(partial))).await;
+            let _ = self.call(REQUEST_TIMEOUT, move |root| fs::remove_file(root.join(partial))).await;
         }
         written
     }
 
     async fn append_and_rename(&self, key: &str, mut parts: BoxStream<'_, Bytes>) -> Result<(), BackendError> {
-        let (partial, durable) = (partial_key(key), Arc::clone(&self.durable));
+        let partial = partial_key(key);
         let create = move |root: &Path| {
             check_in_use(root, &partial)?;
-            create_parents(root, &partial, &durable)?;
+            create_parents(root, &partial)?;
             let file = File::create(root.join(&partial))?;
             set_mode(&root.join(partial), mode(root)? & FILE_BITS).map(|()| file)
         };
-        let mut file = self.step(REQUEST_TIMEOUT, create).await?;
+        let mut file = self.call(REQUEST_TIMEOUT, create).await?;
         while let Some(part) = parts.next().await {
             let limit = REQUEST_TIMEOUT + write_allowance(&part);
             // One sync of gigabytes would exceed any time limit, and delay the queen's log on the same disk.
             let append = move |_: &Path| file.write_all(&part).and_then(|()| file.sync_data()).map(|()| file);
-            file = self.step(limit, append).await?;
+            file = self.call(limit, append).await?;
         }
-        let key = key.to_owned();
+        let (key, durable) = (key.to_owned(), Arc::clone(&self.durable));
         let rename = move |root: &Path| {
-            let path = root.join(&key);
             file.sync_all()?;
-            fs::rename(root.join(partial_key(&key)), &path)?;
-            File::open(path.parent().unwrap_or(root))?.sync_all()
+            fs::rename(root.join(partial_key(&key)), root.join(&key))?;
+            sync_parents(root, &key, &durable)
         };
-        self.step(REQUEST_TIMEOUT, rename).await
-    }
-
-    async fn step<T: Send + 'static>(
-        &self,
-        limit: Duration,
-        work: impl FnOnce(&Path) -> io::Result<T> + Send + 'static,
-    ) -> Result<T, BackendError> {
-        let this = self.clone();
-        self.request(limit, async move { this.blocking(work).await }).await
+        self.call(REQUEST_TIMEOUT, rename).await
     }
 }
 

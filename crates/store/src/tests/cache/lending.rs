@@ -5,7 +5,7 @@ use std::fs::{File, Permissions};
 use std::os::unix::fs::{FileExt as _, MetadataExt as _, PermissionsExt as _};
 
 use super::*;
-use crate::Access;
+use crate::{Access, Originals, keys};
 
 const SIZE: usize = 100_000;
 
@@ -219,4 +219,14 @@ async fn the_oldest_file_makes_room_when_all_watches_are_in_use() {
         let one = Source { path: Some(path(name)), ..older.clone() };
         assert_eq!(fixture.place(Access::ReadOnly, &one).await.1, expected);
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn only_large_blocks_of_outputs_that_stay_in_the_cache_are_stored_uncached() {
+    let (fixture, root, progress) = (Fixture::new().await, tree(&[("f", &noise(1, BLOCK + 9))]), Progress::default());
+    for (fence, originals) in [(1, Originals::Removed), (2, Originals::Cached)] {
+        let outputs = fixture.store.upload_for(originals, key(fence), root.path(), &patterns("."), &progress).await;
+        outputs.expect("they are valid");
+    }
+    assert_eq!(*lock(&fixture.backend.uncached_keys), [keys::block(key(2), 0)]);
 }

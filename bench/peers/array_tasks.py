@@ -32,6 +32,18 @@ def element_of_file(file: Path, index: int) -> float:
     return element(mapped(file), index)
 
 
+def generate_list(seed: int, length: int) -> list[float]:
+    return [float(value) for value in generate(seed, length)]
+
+
+def add_one_to_list(values: list[float]) -> list[float]:
+    return [value + 1 for value in values]
+
+
+def element_of_list(values: list[float], index: int) -> float:
+    return values[index]
+
+
 def mapped(file: Path) -> Array:
     return np.load(file, mmap_mode="r")
 

@@ -1,4 +1,4 @@
-"""Tasks that pass arrays: Antfarm with and without its options for inputs, Ray and a bare loop, in rotating order."""
+"""Tasks that pass arrays: Antfarm with and without its options for inputs, Ray, and parts of the work alone."""
 
 import itertools
 import multiprocessing
@@ -7,7 +7,8 @@ import statistics
 import time
 from argparse import Namespace
 from collections.abc import Callable, Sequence
-from dataclasses import dataclass
+from contextlib import chdir
+from dataclasses import dataclass, replace
 from functools import partial
 from multiprocessing.pool import Pool
 from pathlib import Path
@@ -24,15 +25,19 @@ from .array_tasks import (
     Array,
     add_one,
     add_one_to_file,
+    add_one_to_list,
     element,
     element_of_file,
+    element_of_list,
     generate,
     generate_file,
+    generate_list,
 )
 from .ray import CPUS, start_ray
 from .timing import Result
 
 TASKS: list[Any] = [task(function, effects="pure") for function in (generate_file, add_one_to_file, element_of_file)]
+LIST_TASKS: list[Any] = [task(each, effects="pure") for each in (generate_list, add_one_to_list, element_of_list)]
 # The three functions of a workload: the first of a chain, a step, and a reader.
 Functions = Sequence[Callable[..., Any]]
 
@@ -85,7 +90,9 @@ def measure(options: Namespace) -> Result:
                 "copies": partial(on_antfarm, cluster.client, False),
                 "options": partial(on_antfarm, cluster.client, True),
                 "ray": lambda workload, seeds: list(ray.get(workload.calls(remote, seeds))),
-                "bare": partial(on_bare_loop, pool),
+                "bare": partial(on_pool, pool, bare_chain),
+                "bare_files": partial(on_pool, pool, bare_file_chain),
+                "no_files": partial(on_antfarm_without_files, cluster.client),
             }
             for name in WORKLOADS if options.measurement == "all" else [options.measurement]:
                 before = moved_bytes(cluster.client)
@@ -102,8 +109,17 @@ def on_antfarm(client: Client, has_options: bool, workload: Workload, seeds: lis
     return graph.run(client=client, progress=False).result(ends)
 
 
-def on_bare_loop(pool: Pool, workload: Workload, seeds: list[int]) -> list[float]:
-    return [result for results in pool.map(partial(bare_chain, workload), seeds) for result in results]
+def on_antfarm_without_files(client: Client, workload: Workload, seeds: list[int]) -> list[float]:
+    """The same graph, whose results hold only the elements that the readers need."""
+    with Graph("arrays") as graph:
+        ends = replace(workload, array_bytes=8 * workload.readers).calls(LIST_TASKS, seeds)
+    return graph.run(client=client, progress=False).result(ends)
+
+
+def on_pool(
+    pool: Pool, chain: Callable[[Workload, int], list[float]], workload: Workload, seeds: list[int]
+) -> list[float]:
+    return [result for results in pool.map(partial(chain, workload), seeds) for result in results]
 
 
 def bare_chain(workload: Workload, seed: int) -> list[float]:
@@ -117,34 +133,62 @@ def bare_chain(workload: Workload, seed: int) -> list[float]:
             file.write(content)
             file.flush()
             os.fsync(file.fileno())
-        directory = os.open(".", os.O_RDONLY)
-        os.fsync(directory)
-        os.close(directory)
+        sync(".")
         return array
 
     first, step = (lambda *args: durable(generate(*args))), (lambda array: durable(add_one(array)))
     return workload.calls([first, step, element], [seed])
 
 
+def bare_file_chain(workload: Workload, seed: int) -> list[float]:
+    """Calls the functions of Antfarm's tasks, each in a new directory, and makes their files durable in place."""
+    root, numbers = Path.cwd(), itertools.count()
+
+    def durable(function: Callable[..., Path], *args: Any) -> Path:
+        directory = root / f"bare-files-{seed}-{next(numbers)}"
+        directory.mkdir()
+        with chdir(directory):
+            file = directory / function(*args)
+        blake3().update_mmap(file).digest()
+        for path in (file, directory, root):
+            sync(path)
+        return file
+
+    return workload.calls([partial(durable, generate_file), partial(durable, add_one_to_file), element_of_file], [seed])
+
+
+def sync(path: str | Path) -> None:
+    descriptor = os.open(path, os.O_RDONLY)
+    os.fsync(descriptor)
+    os.close(descriptor)
+
+
 def compare(workload: Workload, contenders: dict[str, Contender], runs: int) -> Result:
     """The first round warms up, and is not counted."""
-    names, durations = list(contenders), {name: list[float]() for name in contenders}
+    names, samples = list(contenders), {name: list[tuple[float, float]]() for name in contenders}
     for number in range(runs + 1):
         first = number % len(names)
         for name in names[first:] + names[:first]:
             seeds = list(itertools.islice(SEEDS, workload.chains))
             os.sync()  # Otherwise one contender's writes delay the next one's syncs.
-            started = time.monotonic()
+            busy, started = busy_seconds(), time.monotonic()
             results = contenders[name](workload, seeds)
-            durations[name].append(time.monotonic() - started)
+            samples[name].append((time.monotonic() - started, busy_seconds() - busy))
             if results != workload.expected(seeds):
                 raise RuntimeError(f"wrong results from {name}")
-    return {name: spread(samples[1:]) for name, samples in durations.items()}
+    return {name: spread(samples[name][1:]) for name in names}
 
 
-def spread(samples: list[float]) -> dict[str, float]:
-    figures = {"median_s": statistics.median(samples), "min_s": min(samples), "max_s": max(samples)}
-    return {name: round(value, 3) for name, value in figures.items()}
+def busy_seconds() -> float:
+    """The CPU time of the whole machine so far."""
+    user, nice, system, _, _, interrupts, soft_interrupts = map(int, Path("/proc/stat").read_text().split()[1:8])
+    return (user + nice + system + interrupts + soft_interrupts) / os.sysconf("SC_CLK_TCK")
+
+
+def spread(samples: list[tuple[float, float]]) -> dict[str, float]:
+    durations, busy = zip(*samples, strict=True)
+    figures = {"median_s": statistics.median(durations), "min_s": min(durations), "max_s": max(durations)}
+    return {name: round(value, 3) for name, value in (figures | {"cpu_s": statistics.median(busy)}).items()}
 
 
 def input_bytes(workload: Workload, runs: int) -> int:

@@ -82,6 +82,11 @@ impl ProgramSimulator for Programs {
                 ledger.write(line(LineKind::End, Some(TEMPORARY)));
                 return ProgramEnd { code: TEMPORARY, output: String::new() };
             }
+            // A shell command gets its arguments as variables.
+            if call.environment.contains_key("FAILS") {
+                ledger.write(line(LineKind::End, Some(1)));
+                return ProgramEnd { code: 1, output: String::new() };
+            }
             let end = line(LineKind::End, None);
             let mut output = json!({"fence": end.fence});
             if let Some(Invocation { args, .. }) = invocation {

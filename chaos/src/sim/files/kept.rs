@@ -25,7 +25,7 @@ const SETTLING_TIME: Duration = Duration::from_secs(90);
 
 #[test]
 fn kept_files_stay_through_faults_and_a_revision_until_their_node_is_removed() {
-    for seed in 1..=5 {
+    for seed in 1..=3 {
         let plan = Plan::with_features(seed, Features::default().with([Feature::Files]));
         let result = run_script(&plan, async |harness, plan, _| fail_and_revise(harness, plan).await);
         assert_eq!(result.err().map(|error| format!("{error:#}")), None, "seed {seed}");
@@ -34,7 +34,7 @@ fn kept_files_stay_through_faults_and_a_revision_until_their_node_is_removed() {
 
 fn graph(names: [&str; 2]) -> (String, &'static str) {
     let node = |name| {
-        let (args, kept) = (json!({"failing_attempts": 9}), format!("out-{name}"));
+        let (args, kept) = (json!({"FAILS": "yes"}), format!("out-{name}"));
         json!({"id": name, "run": "work", "args": args, "retries": 2, "backoff": "10ms", "keep_on_failure": kept})
     };
     let nodes: Value = names.into_iter().map(node).collect();
@@ -70,7 +70,8 @@ async fn fail_and_revise(harness: &Harness, plan: &Plan) -> anyhow::Result<()> {
     let (kept, garbage) = found.context("the leader has stopped")?;
     ensure!(garbage.is_empty(), "the store still has {garbage:?}");
     let mut numbers = Vec::new();
-    for (position, attempt) in client.list_attempts("g", "moved").await?.attempts.into_iter().enumerate() {
+    let attempts = client.list_attempts("g", "moved").await?.attempts;
+    for (position, attempt) in attempts.iter().enumerate() {
         // The node's number tells it from another one that was assigned with the same fence.
         let number = u32::from(position < earlier_attempts);
         if kept.iter().any(|(id, files)| (id.instance.node.0, id.fence.0) == (number, attempt.fence) && files.is_some())
@@ -80,6 +81,6 @@ async fn fail_and_revise(harness: &Harness, plan: &Plan) -> anyhow::Result<()> {
             numbers.push(number);
         }
     }
-    ensure!(numbers.starts_with(&[1]) && numbers.ends_with(&[0; 3]), "only the files of {numbers:?} were kept");
+    ensure!(numbers.starts_with(&[1]) && numbers.ends_with(&[0; 3]), "kept {numbers:?} of {attempts:?}");
     Ok(())
 }

@@ -5,7 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use antfarm_model::{ForagerNo, Outputs};
+use antfarm_model::{ForagerNo, Outputs, ResourceUsage};
 use antfarm_protocol::session::{AttemptEnd, Details};
 use antfarm_protocol::{AttemptRef, AttemptUsages, JsonText};
 use antfarm_scheduler::{AttemptId, AttemptOutcome, Command, FailureKind, Observed, ResourceCommand, Rule, State};
@@ -84,10 +84,12 @@ impl ResultTracker {
         {
             context.shared.metrics.inputs_moved(bytes);
         }
+        // Only its details lead to the files that an attempt has kept, so they are recorded even without a measurement.
+        let has_kept = details.kept_files.is_some() || details.keep_error.is_some();
+        let usage = details.usage.or(has_kept.then(ResourceUsage::default));
         let observed = |state: &State| {
             let (_, instance) = state.instance(id.instance)?;
-            let usage =
-                details.usage.filter(|_| state.follows(Rule::Resources) && instance.usage(id.fence).is_none())?;
+            let usage = usage.filter(|_| state.follows(Rule::Resources) && instance.usage(id.fence).is_none())?;
             let is_stored =
                 |json: &String| state.follows(Rule::AttemptDetails) && json.len() <= Observed::MAX_DETAILS_BYTES;
             Some(Observed { usage, details: details.json_without_usage().filter(is_stored).map(Into::into) })

@@ -351,8 +351,8 @@ impl EventLoop {
                 let is_program = attempts.table().find(&attempt).is_none_or(Running::outlives_forager);
                 logs.ended(attempt, log, is_success, is_program);
                 attempts.ended(attempt, end, details, cluster)?;
-                if attempts.must_report_upload(&attempt) {
-                    exchange.report_transfers();
+                if let Some(at) = attempts.upload_report_time(&attempt) {
+                    exchange.report_transfers_by(at);
                 }
             }
             AttemptEvent::LiveLog { request, slice: None } => logs.read_stored(attempt, request, cluster.sessions()),

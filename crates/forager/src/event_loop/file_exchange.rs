@@ -12,8 +12,7 @@ use super::sessions::Sessions;
 use super::table::AttemptTable;
 use crate::files::{Files, Request};
 
-/// The interval between reports of progress. A download that takes less is never reported, nor is such an upload of
-/// a brief attempt.
+/// The interval between reports of progress. A download that takes less is never reported.
 const REPORT_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The maximum number of errors in one report, so that it fits into a frame.
@@ -67,16 +66,16 @@ impl FileExchange {
         self.chunks.clear();
         self.pages.clear();
         self.report_store();
-        self.report_transfers();
+        self.report_transfers_by(Duration::ZERO);
     }
 
     pub(super) fn report_store(&mut self) {
         self.is_store_report_due = true;
     }
 
-    /// Reports the transfers in this iteration, so that the leader stops the timeout of an attempt that is uploading.
-    pub(super) fn report_transfers(&mut self) {
-        self.transfers_due_at = Some(Duration::ZERO);
+    /// Reports the transfers by this time, so that the leader stops the timeout of an attempt that is uploading.
+    pub(super) fn report_transfers_by(&mut self, at: Duration) {
+        self.transfers_due_at = Some(self.transfers_due_at.map_or(at, |due_at| due_at.min(at)));
     }
 
     pub(super) fn due_in(&self, monotonic: Duration) -> Option<Duration> {

@@ -20,7 +20,11 @@ const KEEP_ERROR_BYTES: usize = 300;
 /// An attempt is brief if its program ends within this time after it took its slot.
 const BRIEF: Duration = Duration::from_millis(100);
 
-/// A time limit of this length cannot pass before the regular report of transfers has listed a brief attempt.
+/// How long the upload of a brief attempt goes unreported. Meanwhile the leader may repeat its program if the forager
+/// becomes suspect.
+const UPLOAD_REPORT_DELAY: Duration = Duration::from_millis(50);
+
+/// A time limit of this length cannot pass before the upload of a brief attempt is reported.
 const DISTANT_LIMIT_MS: u64 = 60_000;
 
 impl Attempts {
@@ -93,11 +97,12 @@ impl Attempts {
         }
     }
 
-    /// Whether the attempt has an upload of which the leader must learn at once, to stop its timeout.
-    pub(in crate::event_loop) fn must_report_upload(&self, attempt: &AttemptRef) -> bool {
-        let Some(running) = self.table.find(attempt).filter(|running| running.is_uploading()) else { return false };
+    /// When the leader must learn of the upload that the attempt has just begun, if any, to stop its timeout.
+    pub(in crate::event_loop) fn upload_report_time(&self, attempt: &AttemptRef) -> Option<Duration> {
+        let running = self.table.find(attempt).filter(|running| running.is_uploading())?;
         let took = self.now.saturating_sub(running.began);
-        !running.assign.as_ref().is_some_and(|assign| can_wait(took, assign.task.timeout_ms, assign.deadline_ms))
+        let waits = running.assign.as_ref().is_some_and(|it| can_wait(took, it.task.timeout_ms, it.deadline_ms));
+        Some(if waits { self.now + UPLOAD_REPORT_DELAY } else { Duration::ZERO })
     }
 
     /// Reports the end of an attempt, unless it is a failure that must first store its `keep_on_failure`.
@@ -167,8 +172,7 @@ impl Attempts {
     }
 }
 
-/// Whether an upload can wait for the regular report of transfers. Most brief attempts end before that, which saves a
-/// log entry on every queen.
+/// Whether the report of an upload can wait. Most brief attempts end meanwhile, which saves a log entry on every queen.
 fn can_wait(took: Duration, timeout_ms: u64, deadline_ms: Option<u64>) -> bool {
     took < BRIEF && timeout_ms.min(deadline_ms.unwrap_or(u64::MAX)) >= DISTANT_LIMIT_MS
 }

@@ -67,17 +67,14 @@ impl Drafting {
             for graph in command.inline_graphs() {
                 drafts.add(Draft::read(vec![Arc::clone(graph)]));
             }
-            if let Command::Submit(GraphSource::Uploaded { upload, parts }) = command
-                && let Some(draft) = self.draft_of_upload(*upload, *parts)
+            if let Command::Submit(source @ GraphSource::Uploaded { .. }) = command
+                && let Some(draft) = self.draft_of(source)
             {
                 drafts.add(draft);
             }
             if let Some((retry, source)) = command.revision()
                 && let Some(basis) = self.feed.read(|state| state.retry_basis(retry.graph))
-                && let Some(draft) = match *source {
-                    GraphSource::Inline(ref graph) => Some(Draft::read(vec![Arc::clone(graph)])),
-                    GraphSource::Uploaded { upload, parts } => self.draft_of_upload(upload, parts),
-                }
+                && let Some(draft) = self.draft_of(source)
             {
                 drafts.add_revision(basis, retry, draft);
             }
@@ -85,7 +82,11 @@ impl Drafting {
         drafts
     }
 
-    fn draft_of_upload(&self, upload: u64, parts: u32) -> Option<Draft> {
+    fn draft_of(&self, source: &GraphSource) -> Option<Draft> {
+        let (upload, parts) = match *source {
+            GraphSource::Inline(ref graph) => return Some(Draft::read(vec![Arc::clone(graph)])),
+            GraphSource::Uploaded { upload, parts } => (upload, parts),
+        };
         let started = self.started().remove(&upload);
         match started {
             Some(pending) => pending.draft.lock().unwrap_or_else(PoisonError::into_inner).take(),

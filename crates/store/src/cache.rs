@@ -65,6 +65,15 @@ pub(crate) struct Slot {
     _guard: OwnedMutexGuard<()>,
 }
 
+/// The outcome of [`Cache::decoded`].
+pub(crate) enum Decoded<'a> {
+    Found(Arc<Contents>),
+    /// The listing is short, so any number of downloads may decode it at once.
+    Missing,
+    /// The listing is long. The other items of a `for_each` wait while the caller holds this turn and decodes it.
+    Turn(tokio::sync::MutexGuard<'a, ()>),
+}
+
 impl Cache {
     /// A cache in `dir`, which is created or scanned on first use. It holds at most `max_files` files that occupy at
     /// most `max_bytes`, and fewer if the file system is nearly full.
@@ -105,18 +114,14 @@ impl Cache {
         space.is_within(self.0.limits)
     }
 
-    /// Returns a decoded listing. If it is long and has to be read, returns the turn to do that instead, so that the
-    /// items of a `for_each` do not all decode it at once.
-    pub(crate) async fn decoded(
-        &self,
-        outputs: &Outputs,
-    ) -> Result<Arc<Contents>, Option<tokio::sync::MutexGuard<'_, ()>>> {
+    /// Looks for a decoded listing, and waits while another download decodes a long one.
+    pub(crate) async fn decoded(&self, outputs: &Outputs) -> Decoded<'_> {
         let found = self.listings().find(outputs);
         if found.is_some() || (outputs.files as usize) < listings::MIN_ENTRIES {
-            return found.ok_or(None);
+            return found.map_or(Decoded::Missing, Decoded::Found);
         }
         let turn = self.0.decoding.lock().await;
-        self.listings().find(outputs).ok_or(Some(turn))
+        self.listings().find(outputs).map_or(Decoded::Turn(turn), Decoded::Found)
     }
 
     pub(crate) fn listings(&self) -> MutexGuard<'_, Listings> {

@@ -16,7 +16,7 @@ use futures_util::{FutureExt as _, StreamExt as _, TryFutureExt as _, TryStreamE
 use tokio::sync::{OwnedSemaphorePermit, mpsc};
 use tokio::task::unconstrained;
 
-use crate::cache::Name;
+use crate::cache::{Decoded, Name};
 use crate::listing::{Contents, digest};
 use crate::transfer::{Buffer, Interruption, Retries};
 use crate::{Access, Cache, Progress, ReadError, Space, Store, keys};
@@ -191,13 +191,14 @@ impl Download<'_> {
     async fn read_listings(self, planner: &mut Planner) -> Pass {
         let read = |index: usize| async move {
             let (source, outputs) = (self.sources[index].clone(), self.sources[index].outputs);
-            let decoded = if source.path.is_some() { self.cache.decoded(&outputs).await } else { Err(None) };
+            let decoded = if source.path.is_some() { self.cache.decoded(&outputs).await } else { Decoded::Missing };
             let _turn = match decoded {
-                Ok(contents) => {
+                Decoded::Found(contents) => {
                     let select = move || plan::select(index, &source, &contents);
                     return self.store.env.blocking(select).await.map_err(Interruption::Failure);
                 }
-                Err(turn) => turn,
+                Decoded::Missing => None,
+                Decoded::Turn(turn) => Some(turn),
             };
             let share = self.store.memory.reserve(u64::from(outputs.files) * LISTED_FILE_BYTES).await;
             let object =

@@ -48,9 +48,7 @@ impl WantedOutputs {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Purpose {
     /// Every pattern must match, and the upload waits for the store without limit.
-    Outputs,
-    /// The same, and the large files enter the cache when the attempt has ended.
-    CachedOutputs,
+    Outputs(Originals),
     /// The attempt has failed anyway, so it stores what exists, within a time limit.
     KeepOnFailure,
 }
@@ -67,12 +65,11 @@ pub(super) fn start(
         let key = ObjectKey { namespace: wanted.namespace, graph, node, index, fence };
         let uploaded = async {
             match purpose {
-                Purpose::Outputs => upload(&context, key, (&path, Originals::Removed), &wanted.patterns, &meter)
-                    .await
-                    .map_err(|error| failure_of(&error)),
-                Purpose::CachedOutputs => upload_and_cache(&context, key, &path, &wanted.patterns, &meter)
-                    .await
-                    .map_err(|error| failure_of(&error)),
+                Purpose::Outputs(originals) => {
+                    upload_outputs(&context, key, (&path, originals), &wanted.patterns, &meter)
+                        .await
+                        .map_err(|error| failure_of(&error))
+                }
                 Purpose::KeepOnFailure => keep(&context, key, path, wanted.patterns, &meter)
                     .await
                     .map_err(|why| failure(FailureKind::BadResult, why)),
@@ -86,17 +83,21 @@ pub(super) fn start(
     transfer
 }
 
-async fn upload_and_cache(
+async fn upload_outputs(
     context: &Context,
     key: ObjectKey,
-    path: &Path,
+    (path, originals): (&Path, Originals),
     patterns: &[FilePattern],
     meter: &Meter,
 ) -> Result<Outputs, UploadError> {
-    let (cache, root, watched) = (context.cache.clone(), path.to_owned(), patterns.to_vec());
-    context.env.blocking(move || cache.watch_outputs(&root, &watched)).await;
-    let outputs = upload(context, key, (path, Originals::Cached), patterns, meter).await?;
-    context.cache.outputs_stored(path, outputs.listing);
+    if originals == Originals::Cached {
+        let (cache, root, watched) = (context.cache.clone(), path.to_owned(), patterns.to_vec());
+        context.env.blocking(move || cache.watch_outputs(&root, &watched)).await;
+    }
+    let outputs = upload(context, key, (path, originals), patterns, meter).await?;
+    if originals == Originals::Cached {
+        context.cache.outputs_stored(path, outputs.listing);
+    }
     Ok(outputs)
 }
 

@@ -246,8 +246,9 @@ impl Restored {
         } else {
             "start this queen, and add others with `antfarm cluster add`"
         };
+        let flags = if has_backup { "--force --previous-lease" } else { "--previous-lease" };
         console.hint(&format!(
-            "if lease.ttl or a disconnect_grace was raised after {source}, repeat this with --previous-lease\n{start}\n\
+            "if lease.ttl or a disconnect_grace was raised after {source}, repeat this with {flags}\n{start}\n\
              `antfarm cluster review` then shows what happened since {source}"
         ));
         if self.paused_schedules > 0 {

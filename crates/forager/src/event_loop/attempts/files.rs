@@ -7,6 +7,7 @@ use antfarm_model::{EffectClass, Outputs};
 use antfarm_protocol::session::{Assignment, AttemptEnd, Ending, Failure};
 use antfarm_protocol::{AttemptRef, CancelReason, FailureKind};
 use antfarm_storage::StorageError;
+use antfarm_store::Originals;
 
 use super::Attempts;
 use crate::event_loop::cluster::Cluster;
@@ -91,7 +92,7 @@ impl Attempts {
     pub(super) fn begin_upload(&mut self, success @ AttemptEnd { attempt, .. }: AttemptEnd) {
         if let Some(Running { outputs: Some(outputs), assign, .. }) = self.table.find(&attempt) {
             let should_cache = assign.as_ref().is_some_and(|assign| assign.task.options.cache_outputs);
-            let purpose = if should_cache { Purpose::CachedOutputs } else { Purpose::Outputs };
+            let purpose = Purpose::Outputs(if should_cache { Originals::Cached } else { Originals::Removed });
             let transfer = self.files.upload(attempt, WantedOutputs::clone(outputs), purpose);
             self.table.begin_upload(&attempt, Upload { end: success, transfer });
         }

@@ -1,6 +1,7 @@
 """Durable task graphs from Python functions, and the client of the Antfarm scheduler."""
 
 from importlib import import_module
+from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from . import errors
@@ -56,7 +57,8 @@ def _load(name: str) -> Any:
     try:
         return getattr(import_module(_LAZY[name], __name__), name)
     except ImportError as error:
-        if not _attempt.in_worker:
+        # The child process of a task has the bundle's part of this package too.
+        if not _attempt.in_worker and not Path(__file__).parents[1].joinpath("_start.py").exists():
             raise
         cause = str(error)
 

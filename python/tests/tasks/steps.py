@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import asyncio
+import datetime
+import functools
 import logging
 import mmap
 import os
@@ -10,6 +12,8 @@ import subprocess
 import sys
 import threading
 import time
+from collections import Counter
+from collections.abc import Iterable
 from dataclasses import dataclass
 from pathlib import Path
 from typing import NamedTuple
@@ -33,6 +37,56 @@ class Pair(NamedTuple):
 class Page:
     number: int
     file: Path
+
+
+@dataclass
+class Derived:
+    x: int
+
+    def __post_init__(self):
+        self.twice = {2 * self.x}
+
+
+class Tagged(dict):
+    pass
+
+
+@task(effects="pure")
+def count(counter: Counter, more: Iterable) -> Counter:
+    counter.update(more)
+    return counter
+
+
+@task(effects="pure")
+def today() -> datetime.date:
+    return datetime.date(2030, 1, 2)
+
+
+@task(effects="pure")
+def text(value):
+    return repr(value)
+
+
+@task
+def speak(word, until=None):
+    print(word, "begins")
+    while until and not os.path.exists(until):
+        time.sleep(0.02)
+    print(word, "ends", end="")
+    return word
+
+
+@functools.cache
+def first_loop():
+    return asyncio.get_running_loop()
+
+
+@task
+async def uses_first_loop():
+    """Also leaves a task behind, which must be gone in the next call."""
+    others = len(asyncio.all_tasks()) - 1
+    first_loop().create_task(asyncio.Event().wait())
+    return [first_loop() is asyncio.get_running_loop(), others]
 
 
 @task(effects="pure")
@@ -95,7 +149,10 @@ def misbehave(how):
         "exit": lambda: sys.exit(0),
         "crash": lambda: os._exit(9),
         "close": sys.stdout.close,
-        "nan": lambda: {"loss": [float("nan")]},
+        "lock": lambda: {"lock": [threading.Lock()]},
+        "hidden path": lambda: {1: Path("made").write_text("x") and Path("made")},
+        "tuple": lambda: (1,),
+        "large pickle": lambda: bytes(1 << 20),
         "path": lambda: Path(__file__),
         "large": lambda: "x" * 100_000,
         "client": Client,

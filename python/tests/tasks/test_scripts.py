@@ -82,11 +82,10 @@ def test_an_example_of_the_manual_prints_what_its_comments_show(client, tmp_path
     assert (done.stdout.splitlines(), done.stderr) == (re.findall(r"  # (.*)", example), "")
 
 
-def test_a_missing_guard_and_a_missing_file_are_found_before_the_submission(tmp_path):
+def test_a_missing_guard_is_found_before_the_submission(tmp_path):
     source = "from antfarm import *\n@task\ndef f(): pass\nwith Graph('g') as graph: f()\ngraph.run()"
     write(tmp_path, {"main.py": source})
     assert "main.py:5: workers import this module" in python("main.py", cwd=tmp_path, status=1).stderr
-    assert "f has no source file, as in a notebook" in python("-c", source, status=1).stderr
 
 
 def test_a_package_travels_with_its_imports_and_gets_new_workers_after_an_edit(cluster, tmp_path):

@@ -117,8 +117,8 @@ def test_maps_may_be_empty_or_larger_than_a_log_entry_and_a_response():
 
 def test_an_argument_over_the_limit_is_named():
     with Graph("oversized") as graph:
-        add("", "x" * 600_000)
-    with pytest.raises(GraphError, match=r"add\(\): argument b, with 600002 bytes; pass it as a Path"):
+        add("", [add(1), "x" * 600_000])
+    with pytest.raises(GraphError, match=r"add\(\): argument b, with 600019 bytes; pass it as a Path"):
         graph.run()
 
 

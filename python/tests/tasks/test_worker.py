@@ -33,15 +33,29 @@ def test_failures_are_replies_and_the_worker_goes_on(bundle, capfd):
         assert call("steps:throw", "StaleFence")["status"] == 76
         assert call("steps:throw", "PermanentFailure")["retry"] is False
         assert call("steps:misbehave", "exit") == {"error": "SystemExit: 0"}
-        assert "misbehave(): result['loss'][0] cannot travel" in call("steps:misbehave", "nan")["error"]
+        assert "misbehave(): result['lock'][0] cannot travel" in call("steps:misbehave", "lock")["error"]
+        assert "'made' is inside a pickled object" in call("steps:misbehave", "hidden path")["error"]
+        assert "set returns_files=True" in call("steps:misbehave", "large pickle")["error"]
         assert "return annotation" in call("steps:misbehave", "path")["error"]
         assert "Client is not available" in call("steps:misbehave", "client")["error"]
-        assert "out of the `__main__` block" in call("steps:hidden")["error"]
+        assert "does not define steps:hidden" in call("steps:hidden")["error"]
         assert "cannot find the dataclass" in call("steps:same", {"@py": "steps:add"})["error"]
         assert "does not name a file" in call("steps:same", {"@py": "file", "id": "..", "name": "src"})["error"]
         for harmless in ("daemon", "finished process", "close"):
             assert list(call("steps:misbehave", harmless)) == ["result"]
         assert call("steps:later", 5) == {"result": 5}
+
+
+def test_async_tasks_share_one_event_loop_but_leave_nothing_running_in_it(bundle):
+    with worker(bundle) as call:
+        assert [call("steps:uses_first_loop") for _ in range(2)] == [{"result": [True, 0]}] * 2
+
+
+def test_an_unannotated_conversion_of_a_result_is_logged_once(bundle, capfd):
+    with worker(bundle) as call:
+        assert [call("steps:misbehave", "tuple") for _ in range(2)] == [{"result": [1]}] * 2
+        call("steps:pair", 1)
+    assert capfd.readouterr().err.count("result has a") == 1
 
 
 @pytest.mark.parametrize("leftover", ["thread", "process"])
@@ -70,7 +84,7 @@ def test_an_import_error_fails_only_the_tasks_of_that_module(tmp_path):
 def test_a_task_can_use_multiprocessing(tmp_path):
     main = """
         import multiprocessing
-        from antfarm import Graph, task
+        from antfarm import Graph, dev, task
         @task
         def double(x): return 2 * x
         @task
@@ -86,3 +100,26 @@ def test_a_task_can_use_multiprocessing(tmp_path):
     python("main.py", cwd=tmp_path)
     with worker(tmp_path / "g.files") as call:
         assert call("main:pooled", "fork")["result"] == call("main:pooled", "spawn")["result"] == [2, 4]
+
+
+def test_a_task_that_leaves_a_process_pool_runs_its_exit_handlers_before_it_replies(tmp_path):
+    main = """
+        import atexit, concurrent.futures, os, pathlib
+        from antfarm import Graph, task
+        pools = []
+        @task
+        def pooled(file):
+            pools.append(concurrent.futures.ProcessPoolExecutor(1))
+            pathlib.Path(file).touch()
+            atexit.register(os.remove, file)
+            return pools[0].submit(abs, -1).result()
+        if __name__ == "__main__":
+            with Graph("g") as graph:
+                pooled("")
+            graph.save("g.yaml")
+    """
+    write(tmp_path, {"main.py": main})
+    python("main.py", cwd=tmp_path)
+    with worker(tmp_path / "g.files") as call:
+        assert call("main:pooled", str(tmp_path / "shared")) == {"result": 1, "retire": True}
+        assert not (tmp_path / "shared").exists()

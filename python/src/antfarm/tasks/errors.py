@@ -2,9 +2,12 @@
 
 from __future__ import annotations
 
+import sys
+import warnings
 from typing import TYPE_CHECKING
 
 from ..errors import AntfarmError, printable
+from .runtime import attempt
 
 if TYPE_CHECKING:
     from .submit.run import Run
@@ -43,7 +46,16 @@ class RunFailed(AntfarmError):
 
 
 class GraphWarning(UserWarning):
-    """The cluster accepted a graph, but found a likely mistake or cannot run it now."""
+    """A graph is valid, but has a likely mistake, may differ from direct calls, or cannot run now."""
+
+
+def warn_caller(message: str) -> None:
+    """Issues a GraphWarning for the line that has called this package. Workers build graphs too, and stay silent."""
+    frame, level = sys._getframe(), 1
+    while frame.f_back and frame.f_globals.get("__name__", "").startswith("antfarm."):
+        frame, level = frame.f_back, level + 1
+    if not attempt.in_worker:
+        warnings.warn(printable(message), GraphWarning, stacklevel=level)
 
 
 class TemporaryFailure(Exception):

@@ -15,8 +15,9 @@ from ..errors import NotFoundError
 from .build.contents import Contents
 from .build.handles import Handle, Source
 from .build.options import PARAM_TYPES, GraphOptions, ResumeOptions, ScheduleOptions, read
-from .build.scope import Scope, active
+from .build.scope import Scope, active, open_graphs
 from .errors import MISSING_GUARD, GraphError
+from .marks import FOREIGN
 from .runtime import attempt
 
 if TYPE_CHECKING:
@@ -34,7 +35,8 @@ class Graph:
     """Inside `with Graph(name):`, a call of a task adds a node and returns the handle of its result.
 
     `files` are patterns of further files that travel beside the source. `dependencies` replaces the script's PEP 723
-    block with a list of requirements or a lock file.
+    block with a list of requirements or a lock file. `env` names the variables of this process that tasks get, or maps
+    names to values.
     """
 
     def __init__(
@@ -43,20 +45,23 @@ class Graph:
         *,
         files: Sequence[str] = (),
         dependencies: Sequence[str] | Path | None = None,
+        env: Sequence[str] | Mapping[str, str | None] = (),
         **options: Unpack[GraphOptions],
     ) -> None:
         self.name = name
-        self._files, self._dependencies = [files] if isinstance(files, str) else files, dependencies
+        self._needs = ([files] if isinstance(files, str) else files, dependencies, env)
         self._scope = Scope(Contents())
         self._fields: dict[str, Any] = self._scope.contents.value(read(options, GraphOptions), "options")
         self._tokens: list[Token[Scope | None]] = []
 
     def __enter__(self) -> Self:
         self._tokens.append(active.set(self._scope))
+        open_graphs.append(self.name)
         return self
 
     def __exit__(self, *exception: object) -> None:
         active.reset(self._tokens.pop())
+        open_graphs.remove(self.name)
 
     @overload
     def param(self, name: str, default: type[T], /) -> T: ...
@@ -73,7 +78,7 @@ class Graph:
             raise GraphError(f"parameter {name} needs a default, or a JSON type, Path or a dataclass; not {default!r}")
         if self._fields.setdefault("params", {}).setdefault(name, declaration) != declaration:
             raise GraphError(f"parameter {name} is already declared with another default")
-        return Handle(Source(self._scope, "$param", name))
+        return Handle(Source(self._scope, "$param", name, foreign=FOREIGN))
 
     def run(
         self,
@@ -84,6 +89,7 @@ class Graph:
         timeout: float | None = None,
         check: bool = True,
         progress: bool | None = None,
+        logs: bool = False,
         resume: bool = False,
         **options: Unpack[ResumeOptions],
     ) -> Run:
@@ -91,7 +97,7 @@ class Graph:
         run, start = self._starter(params, id, client, resume, options)
         with run.cancel_on_interrupt():
             start()
-            return run.wait(timeout=timeout, check=check, progress=progress)
+            return run.wait(timeout=timeout, check=check, progress=progress, logs=logs)
 
     def submit(
         self,
@@ -160,9 +166,10 @@ class Graph:
 
     def _prepare(self, params: Params, earlier: views.Graph | None = None) -> Submission:
         self._check()
+        from .submit.bundle import Needs
         from .submit.submission import Submission
 
         header = {"id": self.name, **self._fields}
-        submission = Submission(self._scope, header, params or {}, self._files, self._dependencies)
+        submission = Submission(self._scope, header, params or {}, Needs(*self._needs))
         submission.keep_params(earlier.get("params", {}) if earlier else {})
         return submission

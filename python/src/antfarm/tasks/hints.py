@@ -1,18 +1,23 @@
-"""Reads type annotations, which show where a value has files, tuples or dataclasses."""
+"""Reads type annotations, which show where a value has files, and what JSON would convert."""
 
 from __future__ import annotations
 
 import dataclasses
 import inspect
 import sys
-from collections import abc
+from collections import abc, defaultdict
+from contextlib import suppress
+from enum import Enum
 from functools import lru_cache
 from pathlib import Path, PurePath
 from types import NoneType, SimpleNamespace, UnionType
 from typing import Any, Union, get_args, get_origin, get_type_hints, is_typeddict
 
+from . import names
+
 SEQUENCES = (list, abc.Sequence, abc.Iterable, abc.Collection)
 MAPPINGS = (dict, abc.Mapping)
+JSON_TYPES = (list, dict, str, bool, int, float)
 
 
 @lru_cache(maxsize=1024)
@@ -20,10 +25,10 @@ def hints_of(definition: Any) -> dict[str, Any]:
     """The annotations of a function or class. One that cannot be evaluated, as under TYPE_CHECKING, is Any."""
     hints: dict[str, Any] = {}
     for owner in reversed(definition.__mro__) if isinstance(definition, type) else [inspect.unwrap(definition)]:
-        names = {"Path": Path} | getattr(sys.modules.get(owner.__module__), "__dict__", {})
+        known = {"Path": Path} | getattr(sys.modules.get(owner.__module__), "__dict__", {})
         for name, hint in inspect.get_annotations(owner).items():
             try:
-                hints |= get_type_hints(SimpleNamespace(__annotations__={name: hint}), names)
+                hints |= get_type_hints(SimpleNamespace(__annotations__={name: hint}), known)
             except (NameError, AttributeError, TypeError, SyntaxError):
                 hints[name] = Any
     return hints
@@ -48,9 +53,50 @@ def is_path(hint: Any) -> bool:
     return get_origin(hint) is None and isinstance(hint, type) and issubclass(hint, PurePath)
 
 
+def class_of(hint: Any) -> type | None:
+    kind = get_origin(hint) or hint
+    return kind if isinstance(kind, type) and kind not in (Any, object, UnionType) else None
+
+
+def is_numpy_scalar(kind: type) -> bool:
+    numpy = sys.modules.get("numpy")
+    return numpy is not None and issubclass(kind, (numpy.bool_, numpy.integer, numpy.floating))
+
+
+def is_converted(hint: Any) -> bool:
+    """Whether JSON carries values of this type as a plainer one."""
+    kind = class_of(hint)
+    if kind is None or kind in JSON_TYPES or issubclass(kind, Enum) or is_typeddict(kind):
+        return False
+    return issubclass(kind, (*JSON_TYPES, tuple, range)) or is_numpy_scalar(kind)
+
+
 def is_restored(hint: Any) -> bool:
     """Whether `restore` converts values of this type."""
-    return is_tuple(hint) or dataclasses.is_dataclass(hint)
+    return is_converted(hint) or dataclasses.is_dataclass(hint)
+
+
+def is_pickled(hint: Any) -> bool:
+    """Whether all values of this type travel as pickles."""
+    kind = class_of(hint)
+    if kind is None or kind is NoneType or is_path(kind) or getattr(kind, "_is_protocol", False):
+        return False
+    if dataclasses.is_dataclass(kind):
+        return not names.is_importable(kind)
+    is_json = any(issubclass(plain, kind) for plain in JSON_TYPES) or is_converted(kind) or is_typeddict(kind)
+    return not is_json and not inspect.isabstract(kind) and kind.__module__ != "numbers"
+
+
+def has_files(hint: Any) -> bool:
+    """Whether a result of this type can need the object store. The standard library's types are mostly small."""
+
+    def is_stored(hint: Any) -> bool:
+        kind = class_of(hint)
+        if kind is None or not is_pickled(kind) or issubclass(kind, Enum):
+            return is_path(hint)
+        return kind in (bytes, bytearray) or kind.__module__.partition(".")[0] not in sys.stdlib_module_names
+
+    return contains(hint, is_stored)
 
 
 def contains(hint: Any, test: abc.Callable[[Any], bool], outer: tuple[Any, ...] = ()) -> bool:
@@ -81,21 +127,74 @@ def part(hint: Any, key: str | int) -> Any:
     hint = required(hint)
     origin, arguments = get_origin(hint), get_args(hint)
     if isinstance(key, str):
-        return arguments[-1] if origin in MAPPINGS and arguments else fields_of(hint).get(key, Any)
+        is_mapping = isinstance(origin, type) and issubclass(origin, MAPPINGS) and len(arguments) == 2
+        return arguments[-1] if is_mapping else fields_of(hint).get(key, Any)
     if items := tuple_items(hint):
         return items[key] if key < len(items) else Any
     return arguments[0] if origin in (*SEQUENCES, tuple) and arguments else Any
 
 
 def restore(value: Any, hint: Any) -> Any:
-    """Turns lists into tuples, and dicts into dataclasses, where the annotation has these."""
+    """Undoes the conversions of JSON, and turns dicts into dataclasses, where the annotation has such types."""
+    if type(value) not in JSON_TYPES or hint in JSON_TYPES or not contains(hint, is_restored):
+        return value
+    hint = required(hint)
     if type(value) is list:
-        hint = required(hint)
-        if contains(hint, is_restored):
-            value = [restore(item, part(hint, index)) for index, item in enumerate(value)]
-        return getattr(hint, "_make", tuple)(value) if is_tuple(hint) else value
-    if type(value) is dict:
-        hint = required(hint)
+        value = [restore(item, part(hint, index)) for index, item in enumerate(value)]
+    elif type(value) is dict:
         value = {key: restore(item, part(hint, key)) for key, item in value.items()}
-        return hint(**value) if isinstance(hint, type) and dataclasses.is_dataclass(hint) else value
+        if isinstance(hint, type) and dataclasses.is_dataclass(hint):
+            return hint(**value)
+    return convert(value, class_of(hint)) if is_converted(hint) else value
+
+
+def convert(value: Any, kind: Any) -> Any:
+    """Like `copy.copy`, it calls no `__init__` of a subclass. A value that does not fit the type stays as it is."""
+    if type(value) is list and issubclass(kind, tuple):
+        return getattr(kind, "_make", tuple)(value)
+    with suppress(TypeError, ValueError, OverflowError):
+        if kind is range and type(value) is list:
+            step = value[1] - value[0] if len(value) > 1 else 1
+            numbers = range(value[0], value[-1] + step, step) if value else range(0)
+            return numbers if len(numbers) == len(value) and list(numbers) == value else value
+        if is_numpy_scalar(kind):
+            scalar = kind(value)
+            return scalar if type(scalar.item()) is type(value) and scalar.item() == value else value
+        if not issubclass(kind, type(value)) or issubclass(kind, defaultdict):
+            return value
+        if type(value) not in (list, dict):
+            return type(value).__new__(kind, value)
+        instance = kind.__new__(kind)
+        if type(value) is list:
+            instance.extend(value)
+        else:
+            for key, item in value.items():
+                instance[key] = item
+        return instance
     return value
+
+
+def unannotated_conversion(value: Any, hint: Any, converted_ids: set[int]) -> type | None:
+    """The first type in a value that was converted, although no annotation says what should arrive."""
+    kind, hint = type(value), required(hint)
+    is_unknown = hint in (Any, object) or (issubclass(kind, defaultdict) and is_converted(hint))
+    if is_unknown and id(value) in converted_ids and not (is_numpy_scalar(kind) and issubclass(kind, float)):
+        return kind
+    parts: abc.Iterable[tuple[Any, Any]] = ()
+    if isinstance(value, (list, tuple, dict)):
+        parts = value.items() if isinstance(value, dict) else enumerate(value)
+    elif dataclasses.is_dataclass(kind):
+        hint, parts = kind, ((name, getattr(value, name)) for name in fields_of(kind))
+    found = (
+        unannotated_conversion(item, part(hint, key), converted_ids)
+        for key, item in parts
+        if isinstance(key, (str, int))
+    )
+    return next(filter(None, found), None)
+
+
+def describe_conversion(kind: type) -> str:
+    plain = next((one.__name__ for one in JSON_TYPES if issubclass(kind, one)), None)
+    plain = plain or ("Python number" if is_numpy_scalar(kind) else "list")
+    advice = "convert it to a dict" if issubclass(kind, defaultdict) else "annotate it with the type that should arrive"
+    return f"has a {kind.__name__}, which arrives as a plain {plain}; {advice}"

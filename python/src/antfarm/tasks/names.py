@@ -4,27 +4,53 @@ from __future__ import annotations
 
 import os
 import sys
+from collections.abc import Callable
 from functools import lru_cache
 from typing import Any
 
-from .errors import GraphError
+from .runtime import attempt
+
+GUARDS = ("__name__ == '__main__'", "'__main__' == __name__")
 
 
-@lru_cache(maxsize=1024)
 def name_of(definition: Any) -> str:
-    """Returns the name under which a worker finds a function or class. Raises GraphError if it has none."""
-    name = getattr(definition, "__qualname__", None)
-    if (
-        name is None
-        or "<" in name
-        or hasattr(definition, "__self__")
-        or find(f"{definition.__module__}:{name}") is None
-    ):
-        raise GraphError(f"a worker cannot import {name or definition}; define it at the top level of a module")
-    file = getattr(sys.modules.get(definition.__module__), "__file__", None)
+    """The name under which a worker finds a function or class that `is_importable`."""
+    return f"{main_name() if definition.__module__ == '__main__' else definition.__module__}:{definition.__qualname__}"
+
+
+def is_importable(definition: Any, unwrap: Callable[[Any], Any] = lambda found: found) -> bool:
+    """Whether a worker that imports the definition's module finds it there, or finds what `unwrap` turns into it."""
+    module, name = getattr(definition, "__module__", None), getattr(definition, "__qualname__", "<unnamed>")
+    if "<" in name or unwrap(find(f"{module}:{name}")) is not definition:
+        return False
+    file = getattr(sys.modules.get(module or ""), "__file__", None)
     if not file or not os.path.isfile(file):
-        raise GraphError(f"{name} has no source file, as in a notebook or at a prompt; import it from a .py file")
-    return f"{main_name() if definition.__module__ == '__main__' else definition.__module__}:{name}"
+        return False
+    return module != "__main__" or name.partition(".")[0] in defined_on_import(file)
+
+
+@lru_cache(maxsize=16)
+def defined_on_import(file: str) -> set[str]:
+    """The names that a script defines, unless its `__main__` block defines them again."""
+    import ast
+
+    with open(file, "rb") as script:
+        statements = ast.parse(script.read()).body
+    names: set[str] = set()
+    for statement in statements:
+        definitions = (ast.FunctionDef, ast.AsyncFunctionDef, ast.ClassDef)
+        nodes = [statement] if isinstance(statement, definitions) else list(ast.walk(statement))
+        defined = {node.name for node in nodes if isinstance(node, definitions)}
+        assigned = {node.id for node in nodes if isinstance(node, ast.Name) and isinstance(node.ctx, ast.Store)}
+        names = names - defined if is_guard(statement) else names | defined | assigned
+    return names
+
+
+def is_guard(statement: Any) -> bool:
+    """Whether a statement of a syntax tree is `if __name__ == "__main__":`."""
+    import ast
+
+    return isinstance(statement, ast.If) and ast.unparse(statement.test) in GUARDS
 
 
 def main_name() -> str:
@@ -45,3 +71,21 @@ def find(name: str) -> Any:
     for attribute in attributes.split("."):
         found = getattr(found, attribute, None)
     return found
+
+
+def local_name(module: str) -> str:
+    """The name that a worker's module has in this process."""
+    is_script = hasattr(sys.modules["__main__"], "__file__") and not attempt.in_worker
+    return "__main__" if is_script and module == main_name() else module
+
+
+def find_local(name: str) -> Any:
+    """Finds a definition by the name that workers use. It imports nothing."""
+    module, _, attributes = name.partition(":")
+    return find(f"{local_name(module)}:{attributes}")
+
+
+def load(name: str) -> Any:
+    """Imports a definition of the main script for a pickle."""
+    __import__(local_name(name.partition(":")[0]))
+    return find_local(name)

@@ -1,7 +1,8 @@
 """Converts values to JSON and back.
 
 A dataclass is an object with its fields and `"@py": "module:Class"`, so pointers and conditions can read the fields.
-A file is an object with `"@py": "file"`. A dict that has the key `@py` keeps its value inside a list.
+A file is an object with `"@py": "file"`, and any other value one with `"@py": "pickle"`. A dict that has the key `@py`
+keeps its value inside a list.
 """
 
 from __future__ import annotations
@@ -14,11 +15,13 @@ from pathlib import Path
 from typing import Any
 
 from .errors import GraphError, UnsupportedValue
-from .hints import fields_of, restore
-from .names import name_of
+from .hints import fields_of, is_numpy_scalar, restore
+from .names import is_importable, name_of
 
 TAG = "@py"
-FILE = "file"
+FILE, PICKLE = "file", "pickle"
+# The attributes of a dataclass that are not fields.
+STATE = "@state"
 # The directories of an attempt that hold the files of its arguments and of its result.
 INPUTS, OUTPUTS = "_in", "_out"
 # A graph document may nest 64 levels, including those of its sub-graphs.
@@ -26,53 +29,99 @@ MAX_DEPTH = 40
 # Python refuses to convert longer integers to and from text.
 MAX_DIGITS = 4300
 INT_BOUND = 10**MAX_DIGITS
+# A larger pickle is a file, where that is possible.
+MAX_INLINE_BYTES = 4096
+
+
+class TooDeep(UnsupportedValue):
+    """Only a pickle of the whole value can carry it."""
 
 
 class Encoder:
-    """Checks a value and converts it to plain JSON types. Subclasses add files and references."""
+    """Checks a value and converts it to plain JSON types. Subclasses add files, pickles and references."""
+
+    # The ids of the objects that `whole` has turned into a plainer type, and the number of pickles so far.
+    converted_ids: list[int]
+    pickles = 0
+
+    def whole(self, value: Any) -> Any:
+        """Raises UnsupportedValue, with the place of the error inside `value`."""
+        self.converted_ids = []
+        try:
+            return self.encode(value)
+        except TooDeep as error:
+            self.converted_ids = []
+            return self.pickle(value, error.reason)
 
     def encode(self, value: Any, depth: int = 0) -> Any:
-        """Raises UnsupportedValue, with the place of the error inside `value`."""
-        if value is None or (type(value) is int and abs(value) < INT_BOUND) or type(value) is bool:
+        kind = type(value)
+        if value is None or (kind is int and abs(value) < INT_BOUND) or kind is bool:
             return value
-        if isinstance(value, (str, int, float)):
+        if kind in (str, int, float):
             return self.scalar(value)
         if depth >= MAX_DEPTH:
-            raise UnsupportedValue(f"it contains itself, or is nested more than {MAX_DEPTH} levels deep")
-        if isinstance(value, (list, tuple, range)):
-            items: list[Any] = []
-            try:
-                for item in value:
-                    items.append(self.encode(item, depth + 1))
-            except UnsupportedValue as error:
-                raise error.within(f"[{len(items)}]") from None
-            return items
-        if isinstance(value, dict):
+            raise TooDeep(f"it contains itself, or is nested more than {MAX_DEPTH} levels deep")
+        if kind is list:
+            return self.items(value, depth)
+        if kind is dict:
             return self.mapping(value, depth)
         if isinstance(value, Path):
             return self.file(value)
-        if dataclasses.is_dataclass(type(value)):
-            fields = {field.name: getattr(value, field.name) for field in dataclasses.fields(value)}
-            return self.class_tag(type(value)) | self.entries(fields, ".{}", depth)
+        if isinstance(value, (str, int, float, list, tuple, range, dict)) or is_numpy_scalar(kind):
+            return self.converted(value, depth)
+        if dataclasses.is_dataclass(kind):
+            return self.dataclass(value, depth)
         return self.other(value)
 
     def scalar(self, value: str | float) -> Any:
-        if isinstance(value, Enum):
-            return self.other(value)
         if isinstance(value, str):
-            check_text(value)
+            if not is_text(value):
+                return self.pickle(value, f"{value!r:.60} is not valid Unicode")
         elif isinstance(value, float):
             if not math.isfinite(value):
-                raise UnsupportedValue(f"JSON has no {value}; use None or a string")
+                return self.pickle(value, f"JSON has no {value}; use None or a string")
         elif abs(value) >= INT_BOUND:
-            raise UnsupportedValue(f"the integer has more than {MAX_DIGITS} digits; use hex()")
+            return self.pickle(value, f"the integer has more than {MAX_DIGITS} digits; use hex()")
         return value
+
+    def converted(self, value: Any, depth: int) -> Any:
+        """A tuple, a range, a numpy scalar or a subclass of a JSON type."""
+        if isinstance(value, Enum):
+            return self.other(value)
+        if self.can_pickle() and has_attributes(value):
+            return self.other(value)
+        pickles, conversions = self.pickles, len(self.converted_ids)
+        if isinstance(value, (list, tuple, range)):
+            plain = self.items(value, depth)
+        elif isinstance(value, dict):
+            plain = self.mapping(value, depth)
+        elif is_numpy_scalar(type(value)):
+            if value.dtype.kind not in "biuf" or value.itemsize > 8 or not math.isfinite(value):
+                return self.other(value)
+            plain = value.item()
+        else:
+            plain = self.scalar(value)
+        # A tuple stays a list, so that its items can be selected.
+        if self.pickles > pickles and isinstance(value, (list, dict)) and not is_pickle(plain):
+            del self.converted_ids[conversions:]
+            return self.other(value)
+        if not is_pickle(plain):
+            self.converted_ids.append(id(value))
+        return plain
+
+    def items(self, value: Any, depth: int) -> list[Any]:
+        items: list[Any] = []
+        try:
+            for item in value:
+                items.append(self.encode(item, depth + 1))
+        except UnsupportedValue as error:
+            raise error.within(f"[{len(items)}]") from None
+        return items
 
     def mapping(self, value: dict[Any, Any], depth: int) -> Any:
         for key in value:
-            if not isinstance(key, str):
-                raise UnsupportedValue(f"the key {key!r:.60} is not a string")
-            check_text(key)
+            if not isinstance(key, str) or not is_text(key) or (isinstance(key, Enum) and self.can_pickle()):
+                return self.pickle(value, f"the key {key!r:.60} is not a string of valid Unicode")
         entries = self.entries(value, "[{!r:.60}]", depth)
         if TAG in entries:
             entries[TAG] = [entries[TAG]]
@@ -87,40 +136,96 @@ class Encoder:
                 raise error.within(place.format(key)) from None
         return entries
 
-    def class_tag(self, kind: type) -> dict[str, Any]:
-        try:
-            return {TAG: name_of(kind)}
-        except GraphError as error:
-            raise UnsupportedValue(str(error)) from None
+    def dataclass(self, value: Any, depth: int) -> Any:
+        if (tag := self.class_tag(type(value))) is None:
+            name = type(value).__qualname__
+            return self.pickle(value, f"a worker cannot import {name}; define it at the top level of a module")
+        fields = {field.name: getattr(value, field.name) for field in dataclasses.fields(value)}
+        state = {name: it for name, it in getattr(value, "__dict__", {}).items() if name not in fields}
+        extra = {STATE: self.pickle(state, "")} if state and self.can_pickle() else {}
+        return tag | self.entries(fields, ".{}", depth) | extra
+
+    def class_tag(self, kind: type) -> dict[str, Any] | None:
+        return {TAG: name_of(kind)} if is_importable(kind) else None
 
     def file(self, path: Path) -> Any:
         raise UnsupportedValue("only tasks take files")
 
     def other(self, value: Any) -> Any:
         advice = "use its .value" if isinstance(value, Enum) else "use JSON values, dataclasses or a Path"
-        raise UnsupportedValue(f"it has the type {type(value).__qualname__}; {advice}")
+        return self.pickle(value, f"it has the type {type(value).__qualname__}; {advice}")
+
+    def can_pickle(self) -> bool:
+        return False
+
+    def pickle(self, value: Any, why_not_json: str) -> Any:
+        if not self.can_pickle():
+            raise UnsupportedValue(why_not_json)
+        from .pickles import Pickled
+
+        self.pickles += 1
+        return self.place_pickle(Pickled(value))
+
+    def place_pickle(self, pickled: Any) -> dict[str, Any]:
+        """Puts a `Pickled` into the JSON or into a file."""
+        return dict(pickled.inline())
+
+
+def is_text(text: str) -> bool:
+    try:
+        return text.isascii() or bool(text.encode())
+    except UnicodeEncodeError:
+        return False
 
 
 def check_text(text: str) -> None:
-    if not text.isascii():
-        try:
-            text.encode()
-        except UnicodeEncodeError:
-            raise UnsupportedValue(f"{text!r:.60} is not valid Unicode") from None
+    if not is_text(text):
+        raise UnsupportedValue(f"{text!r:.60} is not valid Unicode")
 
 
-def decode(value: Any, find_class: Callable[[str], Any], find_file: Callable[[dict[str, Any]], Path]) -> Any:
+def has_attributes(value: Any) -> bool:
+    slots = (name for kind in type(value).__mro__ for name in getattr(kind, "__slots__", ()))
+    return bool(getattr(value, "__dict__", None)) or any(hasattr(value, name) for name in slots if name[:2] != "__")
+
+
+def is_pickle(value: Any) -> bool:
+    return type(value) is dict and value.get(TAG) == PICKLE
+
+
+def refuse_pickles(value: Any) -> Any:
+    """Checks a JSON value that comes from outside the graph's tasks, and returns it."""
+    if is_pickle(value):
+        raise GraphError("a parameter, an approval or a tool's result has the form of a pickle, and is never loaded")
+    for part in value.values() if type(value) is dict else value if type(value) is list else ():
+        refuse_pickles(part)
+    return value
+
+
+def load_pickle(header: dict[str, Any]) -> Any:
+    from .pickles import load
+
+    return load(header)
+
+
+def decode(
+    value: Any,
+    find_class: Callable[[str], Any],
+    find_file: Callable[[dict[str, Any]], Path],
+    load: Callable[[dict[str, Any]], Any] = load_pickle,
+) -> Any:
     """Reverses `Encoder.encode`. Like `copy.copy`, it sets a dataclass's fields without calling `__init__`."""
     if type(value) is list:
-        return [decode(item, find_class, find_file) for item in value]
+        return [decode(item, find_class, find_file, load) for item in value]
     if type(value) is not dict:
         return value
-    fields = {key: decode(item, find_class, find_file) for key, item in value.items()}
-    tag = fields.get(TAG)
+    fields = {key: decode(item, find_class, find_file, load) for key, item in value.items()}
+    tag = value.get(TAG)
     if isinstance(tag, list) and len(tag) == 1:
-        return fields | {TAG: tag[0]}
+        return fields | {TAG: fields[TAG][0]}
     if not isinstance(tag, str):
         return fields
+    if tag == PICKLE:
+        return load(fields)
     if tag == FILE:
         if any(fields[key] in ("", ".", "..") or "/" in fields[key] for key in ("id", "name")):
             raise GraphError(f"{fields!r:.200} does not name a file")
@@ -131,4 +236,6 @@ def decode(value: Any, find_class: Callable[[str], Any], find_file: Callable[[di
     instance = object.__new__(kind)
     for name, hint in fields_of(kind).items():
         object.__setattr__(instance, name, restore(fields[name], hint))
+    if is_pickle(value.get(STATE)):
+        vars(instance).update(fields[STATE] or {})
     return instance

@@ -7,6 +7,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from ..errors import GraphError
+from ..marks import FOREIGN
 from ..values import Encoder
 from .handles import Handle, Source
 from .node import Node
@@ -35,13 +36,13 @@ def tool(name: str, args: object = None, /, **options: Unpack[ToolOptions]) -> A
 
 def failures() -> Any:
     """The first failures, as dicts with `node`, `state` and `error`, for a call with `when="failure"` or `"always"`."""
-    return Handle(Source(active_scope("failures"), "$failures"))
+    return Handle(Source(active_scope("failures"), "$failures", foreign=FOREIGN))
 
 
 class ToolNode(Node):
     """A tool gets plain JSON."""
 
-    def class_tag(self, kind: type) -> dict[str, Any]:
+    def class_tag(self, kind: type) -> dict[str, Any] | None:
         return {}
 
     def file(self, path: Path) -> Any:

@@ -3,13 +3,16 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from pathlib import Path
-from typing import Any, NamedTuple
+from typing import TYPE_CHECKING, Any, NamedTuple
 
-from ..errors import UnsupportedValue
+from ..errors import UnsupportedValue, warn_caller
 from ..runtime import attempt
-from ..values import FILE, TAG, Encoder, check_text
+from ..values import FILE, MAX_INLINE_BYTES, PICKLE, TAG, Encoder, check_text
+
+if TYPE_CHECKING:
+    from ..pickles import Pickled
 
 # The largest `limits.bundle_bytes` that a cluster can have.
 MAX_BUNDLE_BYTES = 256 << 20
@@ -29,6 +32,10 @@ class Contents(Encoder):
     def __init__(self) -> None:
         self.task_modules: dict[str, None] = {}  # In the order of first use.
         self.class_modules: set[str] = set()
+        # The module and name of each function or class that a worker imports, and each task by its name in nodes.
+        self.definitions: set[tuple[str, str]] = set()
+        self.functions: dict[str, Callable[..., Any]] = {}
+        self.warned: set[str] = set()
         self.files: dict[str, Entry] = {}
         # For errors about size: the argument being encoded, and the bytes of files in each.
         self.place = ""
@@ -37,6 +44,7 @@ class Contents(Encoder):
     def copy(self) -> Contents:
         other = Contents()
         other.task_modules, other.class_modules = self.task_modules.copy(), self.class_modules.copy()
+        other.definitions, other.functions = self.definitions.copy(), self.functions.copy()
         other.files, other.file_bytes = self.files.copy(), self.file_bytes.copy()
         return other
 
@@ -44,19 +52,32 @@ class Contents(Encoder):
         """Encodes a value, which errors name as `place`."""
         self.place = place
         try:
-            return (encoder or self).encode(value)
+            return (encoder or self).whole(value)
         except UnsupportedValue as error:
             raise error.within(place).with_traceback(None) from None
 
-    def class_tag(self, kind: type) -> dict[str, Any]:
-        tag = super().class_tag(kind)
-        self.class_modules.add(kind.__module__)
+    def class_tag(self, kind: type) -> dict[str, Any] | None:
+        if tag := super().class_tag(kind):
+            self.class_modules.add(kind.__module__)
         return tag
+
+    def add_pickle(self, pickled: Pickled, *, is_file: bool = False) -> dict[str, Any]:
+        """Records the modules that a pickle needs, and returns its JSON."""
+        self.class_modules |= pickled.modules
+        self.definitions |= pickled.definitions
+        if pickled.size <= MAX_INLINE_BYTES and not is_file:
+            return pickled.inline()
+        if pickled.size > MAX_BUNDLE_BYTES:
+            raise UnsupportedValue(f"its pickle has more than {MAX_BUNDLE_BYTES >> 20} MiB; let a task load it")
+        return pickled.header() | {"@file": self.add_files(PICKLE, {PICKLE: Entry(b"".join(pickled.chunks()))})}
+
+    def warn_once(self, message: str) -> None:
+        if message not in self.warned:
+            self.warned.add(message)
+            warn_caller(message)
 
     def file(self, path: Path) -> Any:
         """Reads the file now, so that the caller may change or remove it afterwards."""
-        import hashlib
-
         if attempt.is_importing:  # A worker never submits a graph that its module builds.
             return {}
         name = os.path.basename(os.path.abspath(path))
@@ -64,6 +85,11 @@ class Contents(Encoder):
             entries = dict(read_tree(path, name))
         except OSError as error:
             raise UnsupportedValue(f"{error}; for a path on the forager, pass a str") from None
+        return self.add_files(name, entries)
+
+    def add_files(self, name: str, entries: dict[str, Entry]) -> dict[str, Any]:
+        import hashlib
+
         digest = hashlib.sha256()
         for inner, (content, is_executable) in entries.items():
             check_text(inner)

@@ -26,7 +26,7 @@ def task(function: Callable[P, R], /, **options: Unpack[TaskOptions]) -> Task[P,
 @overload
 def task(**options: Unpack[TaskOptions]) -> TaskDecorator: ...
 def task(function: Any = None, /, **options: Any) -> Any:
-    """Makes a top-level function a task. The options are the fields of its node."""
+    """Makes a function a task. The options are the fields of its node."""
     options = read(options, TaskOptions)
     return (lambda function: Task(function, options)) if function is None else Task(function, options)
 

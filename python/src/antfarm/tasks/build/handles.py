@@ -2,14 +2,18 @@
 
 from __future__ import annotations
 
+import sys
 from collections.abc import Callable, Iterator
+from opcode import opname
 from typing import TYPE_CHECKING, Any, NamedTuple, NoReturn
 
-from .. import hints
+from .. import hints, marks
 from ..errors import GraphError
 
 if TYPE_CHECKING:
     from .scope import Scope
+
+INSERTIONS = ("BUILD_MAP", "BUILD_SET", "MAP_ADD", "SET_ADD", "STORE_SUBSCR")
 
 
 class Producer(NamedTuple):
@@ -32,6 +36,7 @@ class Source(NamedTuple):
     instances: int | None = None  # Set for a whole node whose instances can be named.
     instance: int | None = None
     keys: tuple[str | int, ...] = ()
+    foreign: marks.Marks = ()  # The parts that come from outside the tasks.
 
     @property
     def target(self) -> str:
@@ -45,11 +50,12 @@ class Source(NamedTuple):
     def select(self, key: str | int) -> Source:
         hint, producer = hints.part(self.hint, key), self.producer
         if producer and hint is not Any and hints.contains(self.hint, hints.is_path):
-            producer = producer if hints.contains(hint, hints.is_path) else None
+            producer = producer if hints.has_files(hint) else None
+        part = self._replace(hint=hint, foreign=self.foreign and marks.select(self.foreign, key))
         if self.instances is not None and isinstance(key, int):
             producer = producer._replace(is_array=False, instance=key) if producer else None
-            return self._replace(hint=hint, producer=producer, instances=None, instance=key)
-        return self._replace(hint=hint, producer=producer, keys=(*self.keys, key))
+            return part._replace(producer=producer, instances=None, instance=key)
+        return part._replace(producer=producer, keys=(*self.keys, key))
 
 
 def operator(template: str, *, is_logical: bool = False) -> Callable[..., Any]:
@@ -107,13 +113,31 @@ def truth(value: Any) -> Condition:
     return value
 
 
+def instruction_of_caller() -> tuple[str, int]:
+    """The name and the operand of the bytecode instruction that has called a special method."""
+    frame = sys._getframe(2)
+    code = frame.f_code.co_code
+    return opname[code[frame.f_lasti]], code[frame.f_lasti + 1]
+
+
 class Handle(Deferred):
     """A result, parameter or item. `handle.field` and `handle[key]` select a part, so it has no public attribute."""
 
-    __slots__ = ("_source",)
+    __slots__ = ("_is_key", "_source")
 
     def __init__(self, source: Source) -> None:
-        self._source = source
+        self._source, self._is_key = source, False
+
+    def __hash__(self) -> int:
+        """A handle can be a key. Looking it up among values, as in `handle in {"a", "b"}`, never finds one."""
+        from .scope import active
+
+        self._is_key |= instruction_of_caller()[0] in INSERTIONS
+        if not self._is_key and (scope := active.get()):
+            scope.contents.warn_once(
+                f"{self!r} has no value until the graph runs, so a set or dict cannot contain it; look it up in a task"
+            )
+        return id(self) >> 4
 
     def __repr__(self) -> str:
         source = self._source
@@ -121,6 +145,8 @@ class Handle(Deferred):
         return f"<{name or source.kind[1:]}{''.join(f'[{key!r}]' for key in source.path)}>"
 
     def __getitem__(self, key: str | int) -> Handle:
+        if hints.is_pickled(hints.required(self._source.hint)):
+            raise GraphError(f"{self!r} travels as a pickle, so only a task can select {key!r} from it")
         if not isinstance(key, (str, int)) or (isinstance(key, int) and key < 0 and self._length() is None):
             raise GraphError(f"{self!r} takes only a string or an index from 0, not {key!r}; select it in a task")
         if isinstance(key, int) and (length := self._length()) is not None:
@@ -143,7 +169,9 @@ class Handle(Deferred):
         return self._refuse() if length is None else length
 
     def __iter__(self) -> Iterator[Handle]:
-        return (self[index] for index in range(len(self)))
+        operation, count = instruction_of_caller()
+        is_unpacked = operation == "UNPACK_SEQUENCE" and self._length() is None
+        return (self[index] for index in range(count if is_unpacked else len(self)))
 
     def _length(self) -> int | None:
         return len(hints.tuple_items(hints.required(self._source.hint))) or self._source.instances

@@ -8,8 +8,9 @@ from pathlib import Path
 from types import GenericAlias
 from typing import Any
 
-from .. import hints
+from .. import hints, marks
 from ..errors import GraphError, UnsupportedValue
+from ..runtime import attempt
 from ..values import INPUTS, OUTPUTS, Encoder
 from .handles import Condition, Handle, Producer, Source, truth
 from .scope import Scope
@@ -18,29 +19,51 @@ from .scope import Scope
 class Node(Encoder):
     """As an encoder, it turns handles into references, and escapes data that looks like one."""
 
+    is_in_literal = False
+
     def __init__(self, scope: Scope) -> None:
         self.scope = scope
         self.fields: dict[str, Any] = {}
         self.item: Handle | None = None
+        self.references = self.local_files = 0
+        self.converted_ids = []
+        # Whether any reference has marks, and whether the node's values may be pickled.
+        self.has_marks = self.takes_pickles = False
 
     def value(self, value: Any, place: str) -> Any:
         return self.reference(value._source) if type(value) is Handle else self.scope.contents.value(value, place, self)
 
     def scalar(self, value: str | float) -> Any:
         value = super().scalar(value)
-        return literal(value) if isinstance(value, str) and "{" in value and ("{{" in value or "$" in value) else value
+        is_special = isinstance(value, str) and "{" in value and ("{{" in value or "$" in value)
+        return literal(value) if is_special and not self.is_in_literal else value
 
     def mapping(self, value: dict[Any, Any], depth: int) -> Any:
-        if not any(isinstance(key, str) and (key.startswith("$") or "{{" in key) for key in value):
+        is_special = any(isinstance(key, str) and (key.startswith("$") or "{{" in key) for key in value)
+        if self.is_in_literal or not is_special:
             return super().mapping(value, depth)
         if next(handles_in(value), None) is not None:
             raise UnsupportedValue("a dict with a key such as '$ref' cannot contain a handle; build it in a task")
-        return literal(self.scope.contents.mapping(value, depth))
+        self.is_in_literal = True
+        try:
+            return literal(super().mapping(value, depth))
+        finally:
+            self.is_in_literal = False
 
-    def class_tag(self, kind: type) -> dict[str, Any]:
+    def can_pickle(self) -> bool:
+        return self.takes_pickles
+
+    def pickle(self, value: Any, why_not_json: str) -> Any:
+        return {} if attempt.is_importing else super().pickle(value, why_not_json)  # A worker submits no graph.
+
+    def place_pickle(self, pickled: Any) -> dict[str, Any]:
+        return self.scope.contents.add_pickle(pickled)
+
+    def class_tag(self, kind: type) -> dict[str, Any] | None:
         return self.scope.contents.class_tag(kind)
 
     def file(self, path: Path) -> Any:
+        self.local_files += 1
         return self.entries(self.scope.contents.file(path), "", 0)
 
     def other(self, value: Any) -> Any:
@@ -50,6 +73,13 @@ class Node(Encoder):
 
     def reference(self, source: Source) -> dict[str, str]:
         reference = self.scope.reference(source)
+        self.references += 1
+        found = source.foreign
+        if source.hint not in (Any, *hints.JSON_TYPES) and hints.contains(source.hint, hints.is_converted):
+            found += (marks.Mark((), source.hint),)
+        if found:
+            reference = marks.Reference(reference)
+            reference.marks, self.has_marks = found, True
         if source.producer:
             self.take_files(source, source.producer)
         return reference
@@ -121,18 +151,27 @@ class Node(Encoder):
                 inputs.append(name if place is None else {place: name})
         self.fields["inputs"] = inputs
 
-    def finish(self, name: str, options: Mapping[str, Any], hint: Any = Any, has_files: bool = False) -> Any:
+    def finish(
+        self,
+        name: str,
+        options: Mapping[str, Any],
+        hint: Any = Any,
+        has_files: bool = False,
+        foreign: marks.Marks = marks.FOREIGN,
+    ) -> Handle:
         """Adds the node to its scope, and returns the handle of its result."""
+        self.takes_pickles = False
         for option, value in options.items():
             self.set_option(option, value)
         name = self.scope.add(options.get("name", name), self.fields)
         items = self.fields.get("for_each")
         producer = Producer(self.scope, name, items is not None) if has_files else None
         if items is None:
-            return Handle(Source(self.scope, "$ref", name, hint, producer))
+            return Handle(Source(self.scope, "$ref", name, hint, producer, foreign=foreign))
         # Naming a filtered instance would skip the node that does, while a pointer gives it None.
         instances = len(items) if isinstance(items, list) and "if" not in self.fields else None
-        return Handle(Source(self.scope, "$ref", name, GenericAlias(list, hint), producer, instances))
+        foreign = marks.below((None,), foreign)
+        return Handle(Source(self.scope, "$ref", name, GenericAlias(list, hint), producer, instances, foreign=foreign))
 
 
 def literal(value: Any) -> dict[str, Any]:
@@ -141,7 +180,7 @@ def literal(value: Any) -> dict[str, Any]:
 
 def item_of(items: Source, scope: Scope) -> Source:
     hint = Any if hints.tuple_items(items.hint) else hints.part(items.hint, 0)
-    return Source(scope, "$item", hint=hint, producer=items.producer)
+    return Source(scope, "$item", hint=hint, producer=items.producer, foreign=marks.select(items.foreign, None))
 
 
 def single_files(source: Source) -> list[Source] | None:

@@ -4,9 +4,11 @@ from __future__ import annotations
 
 import json
 from contextvars import ContextVar
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, NamedTuple
 
+from .. import hints
 from ..errors import GraphError
+from ..marks import Marks
 from ..values import Encoder
 from .contents import Contents
 from .handles import Condition, Handle, Source
@@ -15,6 +17,18 @@ if TYPE_CHECKING:
     from .node import Node
 
 active: ContextVar[Scope | None] = ContextVar("antfarm_scope", default=None)
+# The graphs whose `with` blocks run in any thread.
+open_graphs: list[str] = []
+
+# Reading this key of a pickle fails the node with a message that quotes it.
+UNREADABLE = "a condition cannot read a pickled value"
+
+
+class Call(NamedTuple):
+    """What the bundle says about a task's node: the marks of `[args, kwargs]`, and its function if that is pickled."""
+
+    marks: Marks
+    function: dict[str, Any] | None
 
 
 class Scope:
@@ -25,6 +39,10 @@ class Scope:
         self.nodes: dict[str, dict[str, Any]] = {}
         self.uses_of_name: dict[str, int] = {}
         self.captured: dict[str, str] = {}
+        # By node name. Those of sub-graphs have their parents' names in front, without indexes.
+        self.calls: dict[str, Call] = {}
+        # The nodes that get a copy of a local file.
+        self.with_local_files: list[str] = []
 
     def add(self, base: str, fields: dict[str, Any]) -> str:
         """Adds a node as `base`, `base-2` and so on, and returns that name."""
@@ -73,12 +91,19 @@ class Scope:
             return value.template.format(*map(self.expression, value.operands))
         if not isinstance(value, Handle):
             return literal(self.contents.value(value, "a value in if_", Encoder()))
+        hint = hints.required(value._source.hint)
+        if hints.is_pickled(hint):
+            raise GraphError(f"{value!r} travels as a pickle, so a condition cannot read it; return a bool from a task")
         source = self.localize(value._source)
         if source.kind == "$failures":
             raise GraphError('a condition cannot read failures(); use when="failure"')
         variable = {"$ref": "results", "$param": "params", "$item": "item"}[source.kind]
         keys = (source.name, *source.path) if source.name else source.path
-        return variable + "".join(f"[{self.expression(key)}]" for key in keys)
+        text = variable + "".join(f"[{self.expression(key)}]" for key in keys)
+        if value._source.foreign or hints.class_of(hint):
+            return text
+        # Otherwise an empty set would be true, and a Decimal unequal to every number.
+        return f'(type({text}) == map && "@python" in {text} ? {text}["{UNREADABLE}"] : {text})'
 
 
 def literal(value: Any) -> str:

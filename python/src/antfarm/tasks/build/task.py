@@ -8,19 +8,21 @@ from __future__ import annotations
 
 import functools
 import inspect
+import json
 import re
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterable, Mapping
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Concatenate, Generic, ParamSpec, TypeVar, cast
 
-from .. import hints, names
-from ..errors import GraphError
+from .. import hints, marks, names
+from ..errors import GraphError, UnsupportedValue, warn_caller
+from ..runtime import attempt
 from ..values import OUTPUTS
 from .handles import Handle
 from .node import Node, handles_in, item_of, single_files, walk
 from .options import FlowOptions, Policies, SubGraphOptions, TaskOptions, read
-from .scope import Scope, active
+from .scope import Call, Scope, active, open_graphs
 
 if TYPE_CHECKING:
     from typing_extensions import Self, Unpack
@@ -35,6 +37,8 @@ COMMAND = f"exec python3 {BUNDLE_DIRECTORY}/_start.py"
 # A node may have 4,096 inputs, so one can still take the files of two such maps.
 MAX_SEPARATE_NODES = 2000
 MAX_NAME_LENGTH = 64
+# By default, a cluster refuses a node with more than 512 KiB of arguments.
+MAX_ARGUMENT_BYTES = 256 << 10
 
 
 class Step(ABC, Generic[P, R]):
@@ -55,6 +59,11 @@ class Step(ABC, Generic[P, R]):
             return cast(R, self._add(Node(scope), args, kwargs))
         if any(isinstance(value, Handle) for value in (*args, *kwargs.values())):
             raise GraphError(f"{self._title}() got a handle outside `with Graph(...)`; move the call into that block")
+        if open_graphs:
+            warn_caller(
+                f"{self._title}() runs here and now, and is not part of the graph {open_graphs[-1]}, because another "
+                "thread has opened that; make the calls in that thread, for example with map()"
+            )
         return cast(R, self.function(*args, **kwargs))
 
     def map(
@@ -66,28 +75,64 @@ class Step(ABC, Generic[P, R]):
             return [self(item, *args, **kwargs) for item in items]
         return cast("list[R]", self._map(scope, items if isinstance(items, Handle) else list(items), args, kwargs))
 
-    def _map(self, scope: Scope, items: Any, args: tuple[Any, ...], kwargs: dict[str, Any]) -> Any:
+    def map_zip(self, /, *lists: Iterable[Any], **kwargs: Any) -> list[R]:
+        """Calls the function with the first item of each list, then with the second ones, and so on.
+
+        The lists must have the same length. Each call also gets `kwargs`.
+        """
+        scope, call = active.get(), cast("Callable[..., R]", self)
+        if not lists:
+            raise TypeError(f"{self._title}.map_zip() needs at least one list")
+        is_known = not any(isinstance(one, Handle) and one._length() is None for one in lists)
+        rows: Any = rows_of(*lists) if is_known or scope is None else internal(rows_of, lists)
+        if scope is None:
+            return [call(*row, **kwargs) for row in rows]
+        return cast("list[R]", Step._map(self, scope, rows, (), kwargs, len(lists)))
+
+    def _map(self, scope: Scope, items: Any, args: tuple[Any, ...], kwargs: dict[str, Any], width: int = 0) -> Any:
+        """With a `width`, each item is a list of that many arguments."""
+
+        def arguments(item: Any) -> tuple[Any, ...]:
+            return tuple(item[index] for index in range(width)) if width else (item, *args)
+
         if isinstance(items, list) and next(handles_in(items), None) is not None:
             # A literal `for_each` cannot contain references.
             if "if_" not in self._options:
-                return [self._add(Node(scope), (item, *args), kwargs) for item in items]
-            items = collected(items)
-        node = Node(scope)
-        item = node.repeat(items, f"{self._title}.map(): argument {self._parameters(len(args) + 1, kwargs)[0]}: items")
-        return self._add(node, (item, *args), kwargs)
+                return [self._add(Node(scope), arguments(item), kwargs) for item in items]
+            items = internal(collect, (items,))
+        node, parameters = Node(scope), self._parameters(width or len(args) + 1, kwargs)
+        node.takes_pickles = True
+        item = node.repeat(items, f"{self._title}.map(): argument {parameters[0]}: items")
+        if converted := set(node.converted_ids):
+            for one in items:
+                for name, value in zip(parameters, arguments(one)[: width or 1], strict=False):
+                    self._warn_if_converted(scope, name, value, converted)
+        return self._add(node, arguments(item), kwargs)
+
+    def _warn_if_converted(self, scope: Scope, parameter: str, value: Any, converted: set[int]) -> None:
+        annotations, name = hints.hints_of(self.function), parameter.partition("[")[0]
+        name = name if name in self._signature.parameters else list(self._signature.parameters)[-1]  # **kwargs
+        if self.function in (collect, rows_of):
+            return
+        if kind := hints.unannotated_conversion(value, annotations.get(name, Any), converted):
+            scope.contents.warn_once(f"{self._title}(): argument {name} {hints.describe_conversion(kind)}")
 
     def _parameters(self, count: int, kwargs: Mapping[str, Any]) -> list[str]:
         """Checks a call against the signature, and returns the name of each positional argument."""
         shape = (count, *kwargs)
         if shape not in self._places:
             try:
-                bound = inspect.signature(self.function).bind(*range(count), **dict.fromkeys(kwargs))
+                bound = self._signature.bind(*range(count), **dict.fromkeys(kwargs))
             except TypeError as error:
                 raise TypeError(f"{self._title}(): {error}") from None
             places = self._places[shape] = []
             for name, value in bound.arguments.items():
                 places += [f"{name}[{index}]" for index in range(len(value))] if isinstance(value, tuple) else [name]
         return self._places[shape]
+
+    @functools.cached_property
+    def _signature(self) -> inspect.Signature:
+        return inspect.signature(self.function)
 
     def _with(self, options: dict[str, Any]) -> Self:
         other = object.__new__(type(self))
@@ -111,22 +156,55 @@ class Task(Step[P, R]):
         return self._with(self._options | read(options, TaskOptions))
 
     def _add(self, node: Node, args: tuple[Any, ...], kwargs: dict[str, Any]) -> Any:
-        target, hint, has_files = describe(self.function)
-        has_files = self._options.get("returns_files", has_files)
-        node.scope.contents.task_modules[self.function.__module__] = None
+        scope, (target, hint, has_files) = node.scope, describe(self.function)
+        has_files, function = self._options.get("returns_files", has_files), None
+        if target is None:
+            target, function = self._pickle(scope)
+        else:
+            scope.contents.task_modules[self.function.__module__] = None
+            scope.contents.definitions.add((self.function.__module__, self.function.__qualname__))
+        scope.contents.functions[target] = self.function
         call: list[Any] = [target + "+" if has_files else target]
         node.fields.update(run=COMMAND, persistent=True, args=call)
-        place, parameters = f"{self._title}(): argument ", self._parameters(len(args), kwargs)
-        call.append([node.value(value, place + name) for name, value in zip(parameters, args, strict=False)])
+        node.takes_pickles, parameters = True, self._parameters(len(args), kwargs)
+        call.append([self._argument(node, name, value) for name, value in zip(parameters, args, strict=False)])
         if kwargs and all(name.isidentifier() for name in kwargs):
-            call.append({name: node.value(value, place + name) for name, value in kwargs.items()})
+            call.append({name: self._argument(node, name, value) for name, value in kwargs.items()})
         elif kwargs:
-            call.append(node.value(kwargs, place + "**"))
+            call.append(node.value(kwargs, f"{self._title}(): argument **"))
         if has_files:
             node.fields["outputs"] = [OUTPUTS]
-        return node.finish(self._name, self._options, hint, has_files)
+        handle = node.finish(self._name, self._options, hint, has_files, foreign=())
+        if node.has_marks or function:
+            scope.calls[handle._source.name] = Call(tuple(marks.found_in(call[1:])), function)
+        if node.local_files:
+            scope.with_local_files.append(handle._source.name + ("[0]" if "for_each" in node.fields else ""))
+        return handle
 
-    def _map(self, scope: Scope, items: Any, args: tuple[Any, ...], kwargs: dict[str, Any]) -> Any:
+    def _argument(self, node: Node, name: str, value: Any) -> Any:
+        node.converted_ids, before = [], (node.references, node.local_files)
+        encoded = node.value(value, f"{self._title}(): argument {name}")
+        is_plain = isinstance(encoded, (str, list, dict)) and before == (node.references, node.local_files)
+        if is_plain and len(json.dumps(encoded)) > MAX_ARGUMENT_BYTES:
+            return node.pickle(value, "")
+        if node.converted_ids:
+            self._warn_if_converted(node.scope, name, value, set(node.converted_ids))
+        return encoded
+
+    def _pickle(self, scope: Scope) -> tuple[str, dict[str, Any] | None]:
+        """Names a function that workers cannot import by what it has captured, and puts it into the bundle."""
+        if attempt.is_importing:  # A worker submits no graph.
+            return self._name, None
+        from ..pickles import Captures, Pickled
+
+        scope.contents.place = f"{self._title}(): the function with what it captures"
+        try:
+            function = scope.contents.add_pickle(Pickled(self.function), is_file=True)
+        except UnsupportedValue as error:
+            raise error.within(scope.contents.place) from None
+        return f"{Captures(self.function).digest}:{self._name}", function
+
+    def _map(self, scope: Scope, items: Any, args: tuple[Any, ...], kwargs: dict[str, Any], width: int = 0) -> Any:
         """All instances of a node have the same inputs, so items with files get nodes of their own if possible."""
         if isinstance(items, Handle) and items._source.producer:
             if 0 < (items._source.instances or 0) <= MAX_SEPARATE_NODES and "if_" not in self._options:
@@ -159,36 +237,47 @@ class SubGraph(Step[P, R]):
             if producers and not (
                 isinstance(result, Handle) and producers == [(scope, result._source.name, False, None)]
             ):
-                result = collected(result)
+                result = internal(collect, (result,))
         finally:
             active.reset(token)
         if not scope.nodes:
             raise GraphError(f"the sub-graph {self._title}() calls no task")
         options, inside = dict(self._options), Node(scope)
         graph = {name: inside.value(options.pop(name), name) for name in Policies.__annotations__ if name in options}
-        node.fields["graph"] = graph | {
-            "result": inside.value(result, f"{self._title}(): result"),
-            "nodes": scope.nodes,
-        }
+        inside.takes_pickles = True
+        encoded = inside.value(result, f"{self._title}(): result")
+        node.fields["graph"] = graph | {"result": encoded, "nodes": scope.nodes}
         for handle in handles_in((args, kwargs)):
             if handle._source.kind == "$ref":
                 node.wait_for(handle._source)
-        return node.finish(self._name, options, hint, bool(producers))
+        foreign = tuple(mark for mark in marks.found_in(encoded) if mark.hint is None)
+        whole = node.finish(self._name, options, hint, bool(producers), foreign)
+        node.scope.calls |= {f"{whole._source.name}.{name}": call for name, call in scope.calls.items()}
+        return whole
 
 
 @functools.lru_cache(maxsize=1024)
-def describe(function: Callable[..., Any]) -> tuple[str, Any, bool]:
-    """A function's name for workers, the type of its result, and whether that has files."""
-    name = names.name_of(function)
-    found = names.find(f"{function.__module__}:{function.__qualname__}")
-    if inspect.unwrap(found, stop=lambda one: one is function) is not function:
-        raise GraphError(f"a worker would find another function as {name}; give each task its own top-level name")
+def describe(function: Callable[..., Any]) -> tuple[str | None, Any, bool]:
+    """A function's name if workers can import it, the type of its result, and whether that has files."""
     hint = hints.hints_of(function).get("return", Any)
-    return name, hint, hints.contains(hint, hints.is_path)
+    return names.name_of(function) if names.is_importable(function, function_of) else None, hint, hints.has_files(hint)
+
+
+def step_in(found: Any) -> Any:
+    """The task below any further decorators, which have run in the caller. Without a task, `found` itself."""
+    step = inspect.unwrap(found, stop=lambda one: isinstance(one, Step))
+    return step if isinstance(step, Step) else found
+
+
+def function_of(found: Any) -> Any:
+    """The function that a worker calls for a definition that it has imported."""
+    step = step_in(found)
+    return step.function if isinstance(step, Step) else found
 
 
 def is_declared_idempotent(function: object) -> bool:
     """Whether its decorator sets that effect class. A call's options and a graph's defaults can set it too."""
+    function = step_in(function)
     return isinstance(function, Task) and function._options.get("effects") == "idempotent"
 
 
@@ -197,7 +286,16 @@ def collect(value: Any) -> Any:
     return value
 
 
-def collected(value: Any) -> Any:
-    has_files = any(isinstance(one, Path) or (isinstance(one, Handle) and one._source.producer) for one in walk(value))
-    task: Task[[Any], Any] = Task(collect, {"effects": "pure", "returns_files": has_files})
-    return task(value)
+def rows_of(*lists: Iterable[Any]) -> list[Any]:
+    """The task that prepares `map_zip` over computed lists."""
+    columns = [list(one) for one in lists]
+    if len(set(map(len, columns))) > 1:
+        raise GraphError(f"map_zip() needs lists of one length, not of {', '.join(str(len(it)) for it in columns)}")
+    return [list(row) for row in zip(*columns, strict=True)]
+
+
+def internal(function: Callable[..., Any], args: tuple[Any, ...]) -> Any:
+    """Adds a call of one of the tasks above, which pass their arguments on."""
+    has_files = any(isinstance(one, Path) or (isinstance(one, Handle) and one._source.producer) for one in walk(args))
+    task: Task[..., Any] = Task(function, {"effects": "pure", "returns_files": has_files})
+    return task(*args)

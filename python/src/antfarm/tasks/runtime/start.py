@@ -43,7 +43,6 @@ def main() -> None:
 
 def prepare_interpreter() -> None:
     sys.path.insert(0, os.path.join(BUNDLE, "src"))
-    del sys.argv[1:]
     for stream in (sys.stdout, sys.stderr):
         if isinstance(stream, io.TextIOWrapper):
             stream.reconfigure(encoding="utf-8", errors="backslashreplace", line_buffering=True)

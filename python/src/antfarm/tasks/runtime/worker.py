@@ -3,22 +3,27 @@
 from __future__ import annotations
 
 import _thread
+import atexit
 import json
 import os
 import signal
 import sys
 import threading
+from collections.abc import Iterator
 from contextlib import suppress
+from pathlib import Path
 from typing import Any, BinaryIO
 
-from .. import names
-from ..build.task import is_declared_idempotent
+from .. import marks, names
+from ..build.task import function_of, is_declared_idempotent
 from ..errors import GraphError, PermanentFailure, StaleFence, TemporaryFailure
-from ..values import TAG
+from ..values import TAG, decode
 from . import attempt
 from .function import Function
+from .output import flush_output, log
 
 MAX_ERROR_CHARACTERS = 500
+EXIT_SECONDS = 2
 QUOTED_TAG = f'"{TAG}"'
 
 
@@ -29,11 +34,16 @@ class Worker:
         self.bundle = bundle
         self.modules = set(manifest["modules"])
         self.made_idempotent = set(manifest["made_idempotent"])
-        self.functions: dict[str, Function] = {}
+        self.calls: dict[str, dict[str, Any]] = manifest["calls"]
+        self.pickles: list[Any] = manifest["pickles"]
+        self.hints: dict[int, Any] = {}
+        self.functions: dict[tuple[str, int | None], Function] = {}
         self.import_errors: dict[str, BaseException] = {}
         self.variables: dict[str, str] = {}
         self.has_unfinished_work = False
         attempt.in_worker = attempt.is_importing = True
+        os.environ.update(manifest["env"])
+        sys.argv[1:] = manifest["argv"]
         for module in manifest["preload"]:
             try:
                 __import__(module)
@@ -78,28 +88,56 @@ class Worker:
 
     def answer(self, request: dict[str, Any], has_tags: bool) -> dict[str, Any]:
         reply = {"id": request["id"]}
-        function = None
+        name = None
         try:
             self.enter(request["dir"], request["env"])
-            name, args, *kwargs = request["args"]
-            if name not in self.functions:
-                self.functions[name] = Function(name, self.bundle, self.find)
-            function = self.functions[name]
-            reply["result"] = function.call(args, kwargs[0] if kwargs else {}, request["dir"], has_tags)
+            target, args, *kwargs = request["args"]
+            call = self.call_of(self.variables.get("ANTFARM_NODE", "")) if self.calls else {}
+            function, name = self.function(target, call.get("function")), target.removesuffix("+")
+            found = tuple(self.marks(call["marks"])) if "marks" in call else ()
+            reply["result"] = function.call([args, kwargs[0] if kwargs else {}], found, request["dir"], has_tags)
         except BaseException as error:
             if os.getpid() != self.pid:
                 raise
             reply |= self.report(error)
-            if function and (
-                function.name in self.made_idempotent or is_declared_idempotent(names.find(function.name))
-            ):
+            if name and (name in self.made_idempotent or is_declared_idempotent(names.find(name))):
                 reply["retire"] = True  # A 0.2.0 forager would keep this worker, with any open transaction.
         if os.getpid() != self.pid:  # The task forked, and its child returned too.
             sys.exit()
         if leftover := self.leftover():
             log(f"antfarm: the task left {leftover} behind, so its worker is replaced\n")
             reply["retire"] = True
+            if "error" not in reply:
+                run_exit_handlers()
         return reply
+
+    def call_of(self, node: str) -> dict[str, Any]:
+        """The manifest's entry for a node, whose name has an index after that of each mapped sub-graph."""
+        return self.calls.get(".".join(part for part in node.split(".") if not part.isdigit()), {})
+
+    def function(self, target: str, pickle: int | None) -> Function:
+        """`target` is `module:name`. A trailing `+` means that the node keeps the files that it returns."""
+        if (target, pickle) not in self.functions:
+            name = target.removesuffix("+")
+            found = function_of(self.find(name)) if pickle is None else self.load(pickle)
+            if found is None:
+                raise GraphError(f"importing its module does not define {name}")
+            function = Function(found, target != name, self.bundle, self.find)
+            if pickle is not None:
+                return function  # Each call starts with the captured values, and holds none afterwards.
+            self.functions[target, pickle] = function
+        return self.functions[target, pickle]
+
+    def marks(self, listed: list[Any]) -> Iterator[marks.Mark]:
+        for path, pickle in listed:
+            if pickle is not None and pickle not in self.hints:
+                self.hints[pickle] = Any
+                with suppress(Exception):  # The annotation names a package that this forager lacks.
+                    self.hints[pickle] = self.load(pickle)
+            yield marks.Mark(path, self.hints.get(pickle))
+
+    def load(self, pickle: int) -> Any:
+        return decode(self.pickles[pickle], self.find, lambda it: Path(self.bundle, "data", it["id"], it["name"]))
 
     def enter(self, directory: str, variables: dict[str, str]) -> None:
         os.chdir(directory)
@@ -153,15 +191,15 @@ def has_children() -> bool:
     return True
 
 
-def log(text: str) -> None:
-    flush_output()
-    with suppress(OSError), open(2, "wb", closefd=False) as stream:
-        stream.write(text.encode(errors="backslashreplace"))
+def run_exit_handlers() -> None:
+    """Lets libraries stop their process pools and remove their shared memory, before the worker is killed."""
 
+    def run() -> None:
+        for handler in reversed(getattr(threading, "_threading_atexits", ())):
+            handler()
+        atexit._run_exitfuncs()
 
-def flush_output() -> None:
-    for stream in (sys.stdout, sys.stderr):
-        try:
-            stream.flush()
-        except (AttributeError, OSError, ValueError):  # A task closed or replaced it.
-            continue
+    # A handler may wait for a process that never ends.
+    thread = threading.Thread(target=run, daemon=True)
+    thread.start()
+    thread.join(EXIT_SECONDS)

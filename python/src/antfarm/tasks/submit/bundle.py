@@ -1,9 +1,9 @@
 """The files that travel with a graph, all below one directory.
 
 _start.py, manifest.json    start a worker
-antfarm/                    the part of this package that workers need
+antfarm/, cloudpickle/      the part of this package that workers need, and its one dependency there
 src/                        the user's modules, and the graph's `files`
-data/ID/NAME                Path arguments
+data/ID/NAME                Path arguments, and pickled arguments and functions
 install/                    the dependencies
 """
 
@@ -14,12 +14,19 @@ import json
 import re
 import sys
 import tarfile
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
+from contextlib import suppress
+from importlib.util import find_spec
 from pathlib import Path
+from typing import Any, NamedTuple
 
 from ..build.contents import Contents, Entry, read_tree
-from ..errors import GraphError
-from . import dependencies
+from ..build.scope import Call
+from ..errors import GraphError, UnsupportedValue, warn_caller
+from ..names import main_name
+from . import dependencies, package_data
+from .environment import Env, settings_for_workers
+from .module_state import ModuleState
 from .sources import Sources
 
 PACKAGE = Path(__file__).parents[2]
@@ -28,26 +35,38 @@ RUNTIME = ("__init__.py", "errors.py", "tasks/*.py", "tasks/build/*.py", "tasks/
 USES_CLIENT = re.compile(rb"\bClient\b|antfarm\.client")
 
 
+class Needs(NamedTuple):
+    """The options of a graph that go into its bundle."""
+
+    files: Sequence[str]
+    dependencies: Sequence[str] | Path | None
+    env: Env
+
+
 class Bundle:
     """Equal source and arguments give equal files, so that a later run finds its workers alive."""
 
     def __init__(
         self,
         contents: Contents,
-        patterns: Sequence[str],
-        declared: Sequence[str] | Path | None,
+        calls: Mapping[str, Call],
+        needs: Needs,
         made_idempotent: Sequence[str],
+        secrets: Iterable[str],
     ) -> None:
+        described = describe_calls(calls, contents)
         sources = Sources(contents.task_modules, contents.class_modules)
         sources.check_guard()
         code = {f"src/{sources.path(name)}": file.read_bytes() for name, file in sources.files.items()}
         for pattern in (*RUNTIME, "client/*.py") if any(map(USES_CLIENT.search, code.values())) else RUNTIME:
             for file in PACKAGE.glob(pattern):
                 code["_start.py" if file == START else file.relative_to(PACKAGE.parent).as_posix()] = file.read_bytes()
+        if spec := find_spec("cloudpickle"):
+            code |= {f"cloudpickle/{it.name}": it.read_bytes() for it in Path(spec.origin or "").parent.glob("*.py")}
         main = Path(getattr(sys.modules["__main__"], "__file__", None) or "")
         scripts = [main, *(sources.files[name] for name in sources.preload)]
         installation = dependencies.resolve(
-            declared, [script for script in scripts if script.is_file()], sorted(sources.files.values())
+            needs.dependencies, [script for script in scripts if script.is_file()], sorted(sources.files.values())
         )
         self.installs, install = installation is not None, None
         if installation:
@@ -58,11 +77,26 @@ class Bundle:
             "modules": sorted(sources.visited),
             "install": install,
             "made_idempotent": made_idempotent,
+            **described,
+            **settings_for_workers(ModuleState(sources.files, contents.definitions, main_name()), needs.env, secrets),
         }
         code["manifest.json"] = json.dumps(manifest).encode()
         self.files = contents.files | {name: Entry(content) for name, content in code.items()}
-        for pattern in patterns:
+        for pattern in needs.files:
             self.add_matches(sources.root(), pattern)
+        for name, file in sources.files.items():
+            if file.name == "__init__.py" and name.rpartition(".")[0] not in sources.files:
+                self.add_package_data(file.parent, Path("src", sources.path(name)).parent)
+
+    def add_package_data(self, package: Path, place: Path) -> None:
+        small, left_out = package_data.data_files(package)
+        for file in small:
+            self.files.update(read_tree(file, (place / file.relative_to(package)).as_posix()))
+        if missing := [it for it in left_out if (place / it.relative_to(package)).as_posix() not in self.files]:
+            others = f" and {len(missing) - 1} more files" if missing[1:] else ""
+            warn_caller(
+                f"{missing[0]}{others} would make the bundle large, and must be named in Graph(files=...) to travel"
+            )
 
     def add_matches(self, root: Path, pattern: str) -> None:
         parts = Path(pattern).parts
@@ -83,6 +117,36 @@ class Bundle:
                 header.size, header.mode = len(content or b""), 0o755 if is_executable else 0o644
                 archive.addfile(header, io.BytesIO(content or b""))
         return buffer.getvalue()
+
+
+def describe_calls(calls: Mapping[str, Call], contents: Contents) -> dict[str, Any]:
+    """The manifest's `calls`, in which functions and annotations are indexes into its `pickles`."""
+    pickles: dict[str, int] = {}
+    hints: dict[int, int | None] = {}
+
+    def index_of(pickle: dict[str, Any]) -> int:
+        return pickles.setdefault(json.dumps(pickle), len(pickles))
+
+    def index_of_hint(hint: Any) -> int | None:
+        from ..pickles import Pickled
+
+        if id(hint) not in hints:
+            hints[id(hint)] = None
+            with suppress(UnsupportedValue):
+                hints[id(hint)] = index_of(contents.add_pickle(Pickled(hint)))
+        return hints[id(hint)]
+
+    described: dict[str, dict[str, Any]] = {}
+    for node, (marks, function) in calls.items():
+        # Workers look a node up without the parts of its name that could be indexes.
+        entry = described.setdefault(".".join(part for part in node.split(".") if not part.isdigit()), {})
+        for path, hint in marks:
+            index = None if hint is None else index_of_hint(hint)
+            if hint is None or index is not None:
+                entry.setdefault("marks", []).append([path, index])
+        if function and entry.setdefault("function", index_of(function)) != index_of(function):
+            raise GraphError(f"give the node {node} a name that is not a number")
+    return {"calls": described, "pickles": list(map(json.loads, pickles))}
 
 
 def write_files(files: Mapping[str, Entry], root: Path) -> None:

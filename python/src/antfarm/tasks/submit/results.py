@@ -1,10 +1,11 @@
-"""Replaces handles with the results of a finished run."""
+"""Replaces handles with the results of a run."""
 
 from __future__ import annotations
 
 import atexit
 import copy
 import dataclasses
+import os
 import shutil
 import tempfile
 from collections import defaultdict
@@ -13,11 +14,11 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from ...errors import ConflictError, InvalidError
-from .. import hints, names
+from .. import hints, marks, names
 from ..build.contents import Entry
 from ..build.handles import Handle, Source
 from ..errors import GraphError
-from ..values import OUTPUTS, decode
+from ..values import OUTPUTS, decode, load_pickle, refuse_pickles
 from .bundle import write_files
 
 if TYPE_CHECKING:
@@ -30,18 +31,27 @@ RESULTS_PER_REQUEST = 200
 class Results:
     """The reads of one call of `Run.result`. `local_files` are the run's Path arguments."""
 
-    def __init__(self, run: Run, local_files: Mapping[str, Entry], directory: Path | None) -> None:
+    def __init__(self, run: Run, local_files: Mapping[str, Entry], directory: Path | None, pickles: bool) -> None:
+        self.loads_pickles = pickles and os.environ.get("ANTFARM_REFUSE_PICKLES", "") in ("", "0")
         self.run, self.local_files, self.directory = run, local_files, directory
         self.known: dict[str, Any] = {}
         self.downloads: dict[str, list[str]] = defaultdict(list)
+        self.downloaded: set[str] = set()
+        # Whether a pickle could not be loaded, because its file is among the downloads.
+        self.awaits_files = False
 
-    def read(self, value: Any, handles: int, instances: int) -> Any:
+    def prepare(self, handles: int, instances: int) -> None:
         if (handles - 1) * RESULTS_PER_REQUEST > instances:
             self.list_all()
-        value = self.replace(value)
-        for node, paths in self.downloads.items():
+
+    def read(self, value: Any) -> Any:
+        self.awaits_files = False
+        replaced = self.replace(value)
+        while self.downloads:
+            node, paths = self.downloads.popitem()
             self.run.client.download(self.run.id, node, self.root(), paths=paths)
-        return value
+            self.downloaded.update(paths)
+        return self.replace(value) if self.awaits_files else replaced
 
     def list_all(self) -> None:
         self.known |= {one["id"]: one["result"] for one in self.run.client.results(self.run.id)}
@@ -68,7 +78,15 @@ class Results:
                 value = None if value is None else value[key]
             except (LookupError, TypeError):
                 raise GraphError(f"{Handle(source)!r} does not exist: {value!r:.200} has no {key!r}") from None
-        return hints.restore(decode(value, find, self.file), source.hint)
+        for mark in source.foreign:
+            marks.replace(value, mark.path, refuse_pickles)
+        return hints.restore(decode(value, names.find_local, self.file, self.load), source.hint)
+
+    def load(self, header: dict[str, Any]) -> Any:
+        if not self.loads_pickles:
+            raise GraphError(f"the result has a pickled {header['@type']!r:.100}, and loading pickles is turned off")
+        self.awaits_files |= "@file" in header and bool(self.downloads)
+        return None if "@file" in header and self.downloads else load_pickle(header)
 
     def fetch(self, node: str) -> Any:
         client, graph = self.run.client, self.run.id
@@ -88,10 +106,13 @@ class Results:
 
     def file(self, file: dict[str, Any]) -> Path:
         folder = f"{OUTPUTS if 'node' in file else 'data'}/{file['id']}"
-        if "node" in file:
-            self.downloads[file["node"]].append(f"{folder}/{file['name']}")
+        if (path := f"{folder}/{file['name']}") in self.downloaded:
+            pass
+        elif "node" in file:
+            self.downloads[file["node"]].append(path)
         else:
             write_files({name: it for name, it in self.local_files.items() if name.startswith(folder)}, self.root())
+            self.downloaded.add(path)
         return Path(self.root(), folder, file["name"])
 
     def root(self) -> Path:
@@ -99,9 +120,3 @@ class Results:
             self.directory = Path(tempfile.mkdtemp(prefix="antfarm-results-"))
             atexit.register(shutil.rmtree, self.directory, ignore_errors=True)
         return self.directory
-
-
-def find(name: str) -> Any:
-    """Finds a definition by the name that workers use. A result never causes an import."""
-    module, _, attributes = name.partition(":")
-    return names.find(f"__main__:{attributes}" if module == names.main_name() else name)

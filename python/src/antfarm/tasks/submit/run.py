@@ -6,19 +6,21 @@ import math
 import os
 import sys
 import warnings
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import closing, contextmanager, suppress
 from pathlib import Path
 from time import monotonic
-from typing import TypeVar, cast
+from typing import Any, TypeVar, cast
 
 from ...client import Client, views
-from ...errors import AntfarmError, NotFoundError, UnavailableError, WaitTimeoutError
+from ...errors import AntfarmError, ConflictError, InvalidError, NotFoundError, UnavailableError, WaitTimeoutError
 from ..build.contents import Entry
-from ..build.handles import Condition
+from ..build.handles import Condition, Handle
 from ..build.node import handles_in
 from ..build.scope import Scope
-from ..errors import GraphError, GraphWarning, RunFailed
+from ..errors import GraphError, GraphWarning, RunFailed, warn_caller
+from ..runtime.output import WARNING
+from .follow import Logs, changes
 from .progress import Progress
 from .results import Results
 
@@ -27,6 +29,7 @@ T = TypeVar("T")
 OUTAGE_SECONDS = 120
 MAX_LOG_CHARACTERS = 16_000
 MAX_LINE_CHARACTERS = 1000
+MAX_CHECKED_LOGS = 8
 
 
 class Run:
@@ -35,7 +38,7 @@ class Run:
     def __init__(self, client: Client, id: str, scope: Scope, local_files: Mapping[str, Entry]) -> None:
         self.client, self.id = client, id
         self._scope, self._local_files = scope, local_files
-        self._has_warned = False
+        self._has_warned = self._has_checked_logs = False
         self.plan: views.RetryPlan | None = None
         """What `resume=True` has kept, and what it runs."""
 
@@ -47,32 +50,104 @@ class Run:
         """The current state, such as `running` or `succeeded`."""
         return self.client.graph(self.id)["state"]
 
-    def wait(self, *, timeout: float | None = None, check: bool = True, progress: bool | None = None) -> Run:
+    def wait(
+        self, *, timeout: float | None = None, check: bool = True, progress: bool | None = None, logs: bool = False
+    ) -> Run:
         """Waits for the end. With `check`, raises RunFailed unless the run succeeded.
 
         Raises WaitTimeoutError after `timeout` seconds, and the run continues. `progress` defaults to whether standard
-        error is a terminal.
+        error is a terminal. `logs` replaces it with what the tasks print.
         """
-        report = self._final_report(timeout, sys.stderr.isatty() if progress is None else progress)
+        if logs:
+            self._show_logs(timeout)
+        report = self._final_report(timeout, not logs and (sys.stderr.isatty() if progress is None else progress))
         if check and report["state"] != "succeeded":
             raise self._failure(report)
         return self
 
-    def result(self, handle: T, *, to: str | os.PathLike[str] | None = None) -> T:
+    def result(
+        self, handle: T, *, to: str | os.PathLike[str] | None = None, early: bool = False, pickles: bool = True
+    ) -> T:
         """Waits for the end, and returns the value of a handle, or of each one in a list, tuple, dict or dataclass.
 
         A missing result is None if the run succeeded, and otherwise raises RunFailed. Files are downloaded below `to`,
-        or into a temporary directory that lasts until this process exits.
+        or into a temporary directory that lasts until this process exits. With `early`, it waits only for these results.
+
+        Loading a pickled result can run any code here. With `pickles=False`, such a result raises GraphError instead.
         """
+        handles, results = self._own_handles(handle), self._results(to, pickles)
+        if early:
+            for _ in self._succeeded([one._source.target for one in handles], results):
+                pass
+            return cast(T, results.read(handle))
+        instances = self._final_report(None, False)["nodes"]["total"]
+        results.prepare(len(handles), instances)
+        return cast(T, results.read(handle))
+
+    def as_completed(
+        self, handles: Iterable[T], *, to: str | os.PathLike[str] | None = None, pickles: bool = True
+    ) -> Iterator[tuple[int, T]]:
+        """Yields the position and the value of each handle in a list, or of each item of a map, as it succeeds.
+
+        Those without a result follow when the run has ended, as None or by raising RunFailed like `result`.
+        """
+        if isinstance(handles, Handle):
+            source = self._own_handles(handles)[0]._source
+            if source.path or "for_each" not in self._scope.nodes[source.name]:
+                raise GraphError(f"as_completed() takes a list of handles or the result of map(), not {handles!r}")
+            return self._completed_items(handles, self._results(to, pickles))
+        listed: list[Any] = list(handles)
+        if len(self._own_handles(listed)) > len(listed) or not all(isinstance(one, Handle) for one in listed):
+            raise GraphError("as_completed() takes a list of handles or the result of map()")
+        return self._completed(listed, self._results(to, pickles))
+
+    def _completed(self, handles: list[Handle], results: Results) -> Iterator[tuple[int, Any]]:
+        positions: dict[str, list[int]] = {}
+        for position, handle in enumerate(handles):
+            positions.setdefault(handle._source.target, []).append(position)
+        for target in self._succeeded(list(positions), results):
+            yield from ((position, results.read(handles[position])) for position in positions.pop(target))
+        for position in sorted(position for rest in positions.values() for position in rest):
+            yield position, results.read(handles[position])
+
+    def _completed_items(self, whole: Handle, results: Results) -> Iterator[tuple[int, Any]]:
+        source, done = whole._source._replace(instances=0), set()
+        with closing(changes(self.client, self.id)) as stream:
+            for node, index, state, _ in (change for batch in stream for change in batch):
+                if (node, state) == (source.name, "succeeded") and index is not None and index not in done:
+                    done.add(index)
+                    yield index, results.read(Handle(source.select(index)))
+        counts = self.client.node(self.id, source.name).get("instances")
+        if not counts or not counts["total"]:
+            self.wait(progress=False)
+        for index in sorted(set(range(counts["total"] if counts else 0)) - done):
+            yield index, results.read(Handle(source.select(index)))
+
+    def _succeeded(self, targets: Sequence[str], results: Results) -> Iterator[str]:
+        """Yields nodes and instances as they get their results, until all have or the run ends."""
+        pending = set(targets)
+        with closing(changes(self.client, self.id)) as stream:
+            while pending and (batch := next(stream, None)) is not None:
+                names = (name for it in batch if it.state == "succeeded" for name in (it.instance, it.node))
+                for target in filter(pending.__contains__, dict.fromkeys(names)):
+                    # An array has no result until all its items have one, and a large one must be listed.
+                    with suppress(ConflictError, InvalidError):
+                        results.known[target] = self.client.result(self.id, target)
+                    if target in results.known:
+                        pending.remove(target)
+                        yield target
+
+    def _results(self, to: str | os.PathLike[str] | None, pickles: bool) -> Results:
+        return Results(self, self._local_files, None if to is None else Path(to), pickles)
+
+    def _own_handles(self, handle: object) -> list[Handle]:
         handles = list(handles_in(handle))
         if isinstance(handle, Condition) or not (handles or isinstance(handle, (list, tuple, dict))):
             raise GraphError(f"result() takes what a task returned inside `with Graph(...)`, not {handle!r:.60}")
         for one in handles:
             if one._source.scope is not self._scope or one._source.kind != "$ref":
                 raise GraphError(f"{one!r} is not the result of a call in this run's graph")
-        report = self._final_report(None, False)
-        results = Results(self, self._local_files, None if to is None else Path(to))
-        return cast(T, results.read(handle, len(handles), report["nodes"]["total"]))
+        return handles
 
     def cancel(self) -> None:
         """Stops the run without waiting for its attempts to end."""
@@ -97,6 +172,18 @@ class Run:
                 print(f"antfarm: cannot cancel {self.id}: {cause}", file=sys.stderr)
             raise
 
+    def _show_logs(self, timeout: float | None) -> None:
+        """Prints logs until the run ends."""
+        checked, progress = monotonic(), Progress(self.client, is_shown=False)
+        deadline = math.inf if timeout is None else checked + timeout
+        for _ in Logs(self.client, self.id).follow(deadline):
+            if monotonic() - checked >= progress.interval:
+                checked = monotonic()
+                with suppress(UnavailableError):
+                    progress.update(self.client.graph(self.id))
+        if timeout is not None and monotonic() >= deadline and not self.client.graph(self.id).get("finished_at"):
+            raise WaitTimeoutError(f"{self.id} did not finish within {timeout:g} s; it is not cancelled")
+
     def _final_report(self, timeout: float | None, is_shown: bool) -> views.Graph:
         """Uses long polls, which unlike events cost nothing per task."""
         answered = monotonic()
@@ -107,6 +194,7 @@ class Run:
                     report = self.client.wait(self.id, timeout=max(0, min(progress.interval, deadline - monotonic())))
                     progress.draw(report)
                     self._warn_if_masked(report)
+                    self._warn_about_lost_writes()
                     return report
                 if monotonic() >= deadline:
                     raise WaitTimeoutError(f"{self.id} did not finish within {timeout:g} s; it is not cancelled")
@@ -124,6 +212,15 @@ class Run:
             names = ", ".join(masked["first"]) + (" and others" if masked["count"] > len(masked["first"]) else "")
             message = f"masking changed the result of {names}: a secret was replaced by ***"
             warnings.warn(message, GraphWarning, stacklevel=4)
+
+    def _warn_about_lost_writes(self) -> None:
+        """Repeats the warnings in the logs of the first tasks that had a copy of a local file."""
+        for node in [] if self._has_checked_logs else self._scope.with_local_files[:MAX_CHECKED_LOGS]:
+            with suppress(AntfarmError):
+                for line in self.client.log(self.id, node).splitlines():
+                    if WARNING in line:
+                        warn_caller(line.partition(WARNING)[2][:MAX_LINE_CHARACTERS])
+        self._has_checked_logs = True
 
     def _failure(self, report: views.Graph) -> RunFailed:
         troubles = report.get("troubles", [])

@@ -30,7 +30,7 @@ class Sources:
         self.visited: set[str] = set()
         self.pending = list(class_modules)
         own = [name for name in task_modules if not name.startswith("antfarm.")]
-        if "__main__" in self.pending and "__main__" not in own:
+        if "__main__" in self.pending and "__main__" not in own and hasattr(sys.modules["__main__"], "__file__"):
             own.append("__main__")
         self.preload = [main_name() if name == "__main__" else name for name in own]
         self.task_packages = {name.partition(".")[0] for name in self.preload}
@@ -42,7 +42,7 @@ class Sources:
 
     def visit(self, name: str) -> None:
         top, parent = name.partition(".")[0], name.rpartition(".")[0]
-        if name in self.visited or top in ("", "antfarm", "__main__"):
+        if name in self.visited or top in ("", "antfarm", "cloudpickle", "__main__"):
             return
         self.visited.add(name)
         self.pending.append(parent)
@@ -69,7 +69,7 @@ class Sources:
     def root(self) -> Path:
         """The directory from which the first task's module is imported."""
         if not self.preload:
-            return Path.cwd()
+            return Path(getattr(sys.modules["__main__"], "__file__", "notebook")).absolute().parent
         return self.files[self.preload[0]].absolute().parents[self.path(self.preload[0]).count("/")]
 
     def check_guard(self) -> None:

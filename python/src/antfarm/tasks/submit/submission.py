@@ -23,9 +23,9 @@ from ..build.options import PARAM_TYPES, ResumeOptions
 from ..build.scope import Scope
 from ..build.task import BUNDLE_DIRECTORY, COMMAND, is_declared_idempotent
 from ..errors import GraphError, GraphWarning
+from ..names import find_local
 from ..values import FILE, TAG
-from .bundle import Bundle, write_files
-from .results import find
+from .bundle import Bundle, Needs, write_files
 from .run import Run
 from .yaml import to_yaml
 
@@ -37,22 +37,16 @@ LARGE_BYTES = 16 << 10
 class Submission:
     """A graph with the values of its parameters and its bundle. `header` has the fields other than the nodes."""
 
-    def __init__(
-        self,
-        scope: Scope,
-        header: dict[str, Any],
-        params: Mapping[str, object],
-        files: Sequence[str],
-        dependencies: Sequence[str] | Path | None,
-    ) -> None:
+    def __init__(self, scope: Scope, header: dict[str, Any], params: Mapping[str, object], needs: Needs) -> None:
         self.scope, self.header, self.name, self.contents = scope, header, header["id"], scope.contents.copy()
         self.params = {name: self.contents.value(value, f"parameter {name}") for name, value in params.items()}
         for name, value in self.params.items():
             check_param(name, value, header.get("params", {}))
         # Workers see the decorators. Leaving those tasks out lets graphs that call different ones share a bundle.
         idempotent = set(idempotent_tasks(header | {"nodes": scope.nodes}))
-        made_idempotent = sorted(name for name in idempotent if not is_declared_idempotent(find(name)))
-        self.bundle = Bundle(self.contents, files, dependencies, made_idempotent)
+        made_idempotent = sorted(name for name in idempotent if not is_declared_idempotent(find_local(name)))
+        secret_names = secrets_in(header | {"nodes": scope.nodes})
+        self.bundle = Bundle(self.contents, scope.calls, needs, made_idempotent, secret_names)
 
     @cached_property
     def archive(self) -> bytes:
@@ -160,7 +154,8 @@ class Submission:
         except InvalidError as error:
             if error.status != 413 and not re.search(r"bytes|[KM]iB", str(error)):
                 raise
-            sizes = self.contents.file_bytes.items() if "bundle" in error.detail else argument_sizes(self.scope.nodes)
+            arguments = argument_sizes(self.scope.nodes, self.contents.functions)
+            sizes = self.contents.file_bytes.items() if "bundle" in error.detail else arguments
             place, size = max(sizes, key=lambda pair: pair[1], default=("", 0))
             if size < LARGE_BYTES:
                 raise
@@ -244,13 +239,22 @@ def idempotent_tasks(graph: dict[str, Any], default: object = "guarded") -> Iter
             yield node["args"][0].removesuffix("+")
 
 
-def argument_sizes(nodes: dict[str, Any]) -> Iterator[tuple[str, int]]:
+def secrets_in(graph: dict[str, Any]) -> Iterator[str]:
+    yield from (graph.get("defaults") or {}).get("secrets") or ()
+    for node in graph["nodes"].values():
+        yield from secrets_in(node["graph"]) if "graph" in node else node.get("secrets", ())
+
+
+def argument_sizes(nodes: dict[str, Any], functions: Mapping[str, Any]) -> Iterator[tuple[str, int]]:
     for node in task_nodes(nodes):
         target, args, *kwargs = node["args"]
-        function = find(target.removesuffix("+"))
+        function = functions[target.removesuffix("+")]
         args = [node["for_each"], *args[1:]] if "for_each" in node else args
         for name, value in inspect.signature(function).bind_partial(*args, **dict(*kwargs)).arguments.items():
-            yield f"{function.__name__}(): argument {name}", len(json.dumps(value, separators=(",", ":")))
+            yield (
+                f"{getattr(function, '__name__', 'task')}(): argument {name}",
+                len(json.dumps(value, separators=(",", ":"))),
+            )
 
 
 def warn(found: Sequence[views.WarningView], depth: int = 0) -> None:

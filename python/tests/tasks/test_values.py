@@ -1,0 +1,142 @@
+"""Values that JSON cannot carry exactly."""
+
+import datetime
+import decimal
+import os
+from collections import Counter, OrderedDict, defaultdict
+from http import HTTPStatus
+
+import arrays
+import numpy as np
+import pytest
+from steps import Derived, Pair, Point, Tagged, count, pair, same, text, today
+
+from antfarm import Graph, GraphError, RunFailed, approval, subgraph, task, tool
+from antfarm.tasks import pickles
+
+pytestmark = [pytest.mark.usefixtures("cluster"), pytest.mark.filterwarnings("error::antfarm.GraphWarning")]
+
+CYCLE = [1]
+CYCLE.append(CYCLE)
+VALUES = [
+    *({1}, frozenset("ab"), b"\0", float("inf"), 1j, "\udc80", {1: (2,)}, {"$ref": {3}}, HTTPStatus.OK, Point({4})),
+    *(datetime.date(2030, 1, 2), decimal.Decimal("1.10"), OrderedDict(a={5}), defaultdict(set, a={6})),
+    *(np.arange(3), np.timedelta64(1, "D"), np.float32("nan"), Point, sum),
+]
+
+
+def test_pickled_values_arrive_unchanged_by_every_route():
+    with Graph("pickles") as graph:
+        inner = subgraph(lambda value: same(value))
+        routes = [same(VALUES), same.map(VALUES), same.map(same(value=VALUES)), inner(VALUES), inner.map(VALUES)]
+        cycle = same(CYCLE)
+    run = graph.run()
+    assert list(map(repr, run.result(routes))) == [repr(VALUES)] * len(routes)
+    assert repr(run.result(cycle)) == "[1, [...]]"
+    shown = run.client.result(run.id, "same")[2]
+    assert (shown["@type"], shown["@bytes"]) == ("bytes", 32)
+
+
+def test_no_object_loses_state_and_a_dataclass_keeps_its_fields_readable():
+    tagged = Tagged(a=1)
+    tagged.note = "kept"
+    with Graph("state") as graph:
+        derived = same(Derived(2))
+        found = [derived, same(tagged), same(derived.x)]
+    derived, tagged, x = graph.run().result(found)
+    assert (derived.twice, tagged.note, tagged, x) == ({4}, "kept", {"a": 1}, 2)
+
+
+def test_a_conversion_follows_the_annotation_of_either_side():
+    with Graph("conversions") as graph:
+        counted = count(same({"a": 1}), "ab")
+        found = [counted, text(counted), text([pair(1)]), text.map(pair.map([2])), same(counted["a"])]
+        found += [subgraph(lambda: text(counted))(), text(arrays.smallest(arrays.ones(1)))]
+        first, second = same([1, 2])
+    counter, pairs = Counter("aab"), [Pair(number, Point(number, ("a",))) for number in (1, 2)]
+    expected = [counter, repr(counter), repr(pairs[:1]), [repr(pairs[1])], 2, repr(counter), "np.float32(1.0)", 1, 2]
+    assert repr(graph.run().result([*found, first, second])) == repr(expected)
+
+
+def test_conditions_read_numpy_scalars_and_fail_on_a_pickle():
+    with Graph("conditions", on_failure="continue") as graph:
+        total = arrays.doubled_sum(np.arange(3))[0]
+        taken = [same.options(if_=total == number)(1) for number in (6, 7)]
+        same.options(name="empty", if_=same(set()), optional=True)(1)
+    run = graph.run()
+    assert run.result(taken) == [1, None]
+    assert "a condition cannot read a pickled value" in run.client.node(run.id, "empty")["reason"]
+
+
+def test_large_values_go_through_the_store_or_the_bundle_and_arrays_are_mapped():
+    def table(rows):
+        return {"columns": ["a", "b"], "rows": [[row, str(row)] for row in range(rows)]}
+
+    with Graph("large") as graph:
+        ones, rows = arrays.ones(1 << 20), task(table, returns_files=True)(20_000)
+        sums = [arrays.doubled_sum(ones), arrays.doubled_sum(ones), arrays.doubled_sum(np.ones(1 << 17))]
+        found = [sums, arrays.doubled_sum.map(arrays.chunks(2)), same.map(rows["columns"]), task(len)("x" * 600_000)]
+    run = graph.run()
+    sums = [[2 << 20, True], [2 << 20, True], [2 << 17, True]]
+    assert run.result(found) == [sums, [[0, True], [40_000, True]], ["a", "b"], 600_000]
+    ones, rows = run.result([ones, rows])
+    assert ones.sum() == 1 << 20 and rows == table(20_000)
+
+
+class Trap:
+    def __init__(self, directory):
+        self.directory = str(directory)
+
+    def __reduce__(self):
+        return os.mkdir, (self.directory,)
+
+
+def test_no_parameter_approval_or_tool_can_pose_as_a_pickle(client, tmp_path):
+    forged = pickles.Pickled(Trap(tmp_path / "loaded")).inline()
+    with Graph("forged", on_failure="continue") as graph:
+        answer = approval("?")
+        mixed = subgraph(lambda: {"own": today(), "other": [tool("echo", answer)]})()
+        refused = [same([today(), {"k": answer}]), same(value=answer[0]), same.map(answer), same(tool("echo", answer))]
+        refused += [same(mixed), same(mixed["other"][0]), subgraph(lambda one: same(one)).map(answer)]
+        allowed = same([mixed["own"], graph.param("p", 1)])
+    run = graph.submit()
+    client.approve(run.id, "approval", [forged])
+    assert run.result(allowed) == [datetime.date(2030, 1, 2), 1]
+    for handle in refused:
+        with pytest.raises(RunFailed, match="has the form of a pickle"):
+            run.result(handle)
+    for handle in (answer, mixed):
+        with pytest.raises(GraphError, match="has the form of a pickle"):
+            run.result(handle)
+    assert not (tmp_path / "loaded").exists()
+
+
+def test_a_parameter_from_another_client_cannot_pose_as_a_pickle(client, name, tmp_path):
+    with Graph(name) as graph:
+        same(graph.param("p", {"a": 1}))
+    submission = graph._prepare(None)
+    submission.params = {"p": pickles.Pickled(Trap(tmp_path / "loaded")).inline()}
+    client.submit(submission.document(name), files=submission.archive)
+    assert "has the form of a pickle" in client.wait(name)["troubles"][0]["reason"]
+    assert not (tmp_path / "loaded").exists()
+
+
+def test_the_caller_can_refuse_pickles(monkeypatch):
+    with Graph("refused") as graph:
+        day, number = today(), same(1)
+    run = graph.run()
+    with pytest.raises(GraphError, match=r"pickled 'datetime\.date', and loading pickles is turned off"):
+        run.result(day, pickles=False)
+    monkeypatch.setenv("ANTFARM_REFUSE_PICKLES", "1")
+    with pytest.raises(GraphError, match="turned off"):
+        next(run.as_completed([day]))
+    assert run.result(number) == 1
+
+
+def test_other_versions_give_an_error_that_names_both():
+    array, code = pickles.Pickled(np.ones(1)).inline(), pickles.Pickled(lambda: 1).inline()
+    assert pickles.load(array | {"@python": "3.1.0"}) == 1
+    with pytest.raises(GraphError, match=f"numpy 0.1.0, and cannot be loaded with numpy {np.__version__}"):
+        pickles.load(array | {"@libraries": {"numpy": "0.1.0"}})
+    with pytest.raises(GraphError, match=f"Python 3.1.0, and cannot be loaded with Python {pickles.PYTHON}"):
+        pickles.load(code | {"@python": "3.1.0"})

@@ -152,6 +152,7 @@ def misbehave(how):
         "lock": lambda: {"lock": [threading.Lock()]},
         "hidden path": lambda: {1: Path("made").write_text("x") and Path("made")},
         "tuple": lambda: (1,),
+        "secret": lambda: {os.environ["KEY"]},
         "large pickle": lambda: bytes(1 << 20),
         "path": lambda: Path(__file__),
         "large": lambda: "x" * 100_000,

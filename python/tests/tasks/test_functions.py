@@ -1,13 +1,17 @@
 """Nested tasks, and the state of the caller that tasks see."""
 
+import functools
 import os
 import subprocess
 import sys
+import threading
+import time
 
 import pytest
 from clusters import PATIENCE_SECONDS
 from scripts import command, python, write
-from steps import same, speak
+from steps import divide, join, pair, same, speak, text
+from steps import write as write_file
 
 from antfarm import Graph, GraphError, GraphWarning, RunFailed, task
 
@@ -35,18 +39,35 @@ def run(tmp_path, source, *flags, options="", main="", files=None, **env):
 
 
 def test_each_call_of_a_closure_has_what_it_captured_at_that_time():
-    seen, found = [], []
+    @functools.cache
+    def model():
+        return time.monotonic()
 
     @task
     def inner(number):
-        seen.append(number)
-        return [factor * one for one in seen]
+        return factor * number
 
-    with Graph("closures", max_parallel=1) as graph:
+    with Graph("closures") as graph:
+        found, loads = [], task(lambda _: (os.getpid(), model())).map(range(20))
         for factor in (1, 2):
-            found += [inner.map([3, 4]), task(lambda: inner(5) + same(["top"]))()]
-    assert graph.run().result(found) == [[[3], [4]], [5, "top"], [[6], [8]], [10, "top"]]
-    assert factor == 2 and not seen
+            found += [inner.map([3, 4]), task(lambda: [inner(5), same("top")])()]
+    found, loads = graph.run().result([found, loads])
+    assert (factor, found) == (2, [[3, 4], [5, "top"], [6, 8], [10, "top"]])
+    assert len({pid for pid, _ in loads}) == len({time for _, time in loads}) < 20
+
+
+def test_a_local_run_calls_the_tasks_in_this_thread_with_the_conversions_of_a_cluster(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    here = task(lambda: [os.getpid(), threading.get_ident(), os.environ["STAGE"]], secrets=["KEY"], pin="elsewhere")
+    with Graph("here", env={"STAGE": "test"}, on_failure="continue") as graph:
+        found = [here(), text(pair(1)), same.options(if_="false")(1), join(write_file.map("ab")), same({1})]
+        failed = divide(1, 0)
+    run = graph.run(local=True, check=False)
+    expected = [[os.getpid(), threading.get_ident(), "test"], repr(pair(1)), "a b", {1}]
+    assert run.result(found[:2] + found[3:]) == expected and run.client.node(run.id, "same")["state"] == "skipped"
+    assert (os.getcwd(), os.listdir(), os.environ.get("STAGE")) == (str(tmp_path), [], None)
+    with pytest.raises(RunFailed, match="ZeroDivisionError"):
+        run.result(failed)
 
 
 def test_a_continued_run_repeats_a_closure_for_a_captured_value_but_not_for_its_code(name):

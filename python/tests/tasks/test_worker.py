@@ -58,6 +58,14 @@ def test_an_unannotated_conversion_of_a_result_is_logged_once(bundle, capfd):
     assert capfd.readouterr().err.count("result has a") == 1
 
 
+def test_a_secret_cannot_leave_in_a_pickled_result(tmp_path):
+    with Graph("g") as graph:
+        steps.misbehave.options(secrets=["KEY"])("secret")
+    graph.save(tmp_path / "g.yaml")
+    with worker(tmp_path / "g.files", KEY="not for results") as call:
+        assert "the set contains a secret" in call("steps:misbehave", "secret")["error"]
+
+
 @pytest.mark.parametrize("leftover", ["thread", "process"])
 def test_a_task_that_leaves_work_behind_retires_its_worker(bundle, leftover):
     with worker(bundle) as call:

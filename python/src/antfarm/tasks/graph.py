@@ -5,7 +5,7 @@ from __future__ import annotations
 import dataclasses
 import os
 from collections.abc import Callable, Mapping, Sequence
-from contextlib import suppress
+from contextlib import ExitStack, suppress
 from contextvars import Token
 from functools import partial
 from pathlib import Path
@@ -90,10 +90,18 @@ class Graph:
         check: bool = True,
         progress: bool | None = None,
         logs: bool = False,
+        local: bool = False,
         resume: bool = False,
         **options: Unpack[ResumeOptions],
     ) -> Run:
-        """Submits the graph and waits for it, as `submit` and `Run.wait` do. Ctrl-C cancels the run."""
+        """Submits the graph and waits for it, as `submit` and `Run.wait` do. Ctrl-C cancels the run.
+
+        With `local`, the tasks run one at a time in this thread, and a temporary cluster schedules them.
+        """
+        if local:
+            if client or id or resume or options or timeout is not None:
+                raise GraphError("local=True starts a new run on its own cluster, and takes no id, client or timeout")
+            return self._run_here(params).wait(check=check, progress=False)
         run, start = self._starter(params, id, client, resume, options)
         with run.cancel_on_interrupt():
             start()
@@ -124,6 +132,26 @@ class Graph:
         client = self._connect(client)
         earlier = client.graph(id)
         return self._prepare(params, earlier).plan(client, earlier, options)
+
+    def _run_here(self, params: Params) -> Run:
+        self._check()
+        from .submit.in_process import Relay, cluster
+        from .submit.progress import Progress
+
+        with ExitStack() as stack:
+            relay = Relay(stack)
+            submission = self._prepare(params, relay=relay.path)
+            run = submission.new_run(None, cluster())
+            notices = Progress(run.client, is_shown=False)
+
+            def is_over() -> bool:
+                notices.update(report := run.client.graph(run.id))
+                return report.get("finished_at") is not None
+
+            with run.cancel_on_interrupt():
+                submission.submit(run)
+                relay.serve(is_over)
+        return run
 
     def _starter(
         self, params: Params, id: str | None, client: Client | None, resume: bool, options: ResumeOptions
@@ -164,12 +192,15 @@ class Graph:
 
         return client or Client()
 
-    def _prepare(self, params: Params, earlier: views.Graph | None = None) -> Submission:
+    def _prepare(self, params: Params, earlier: views.Graph | None = None, relay: str | None = None) -> Submission:
         self._check()
         from .submit.bundle import Needs
         from .submit.submission import Submission
 
         header = {"id": self.name, **self._fields}
-        submission = Submission(self._scope, header, params or {}, Needs(*self._needs))
+        files, dependencies, env = self._needs
+        submission = Submission(
+            self._scope, header, params or {}, Needs(files, [] if relay else dependencies, env, relay)
+        )
         submission.keep_params(earlier.get("params", {}) if earlier else {})
         return submission

@@ -35,6 +35,8 @@ except ImportError:  # The package was put on the path without its dependencies.
 PYTHON = sys.version.split()[0]
 ALIGNMENT = 64
 MIN_BUFFER_BYTES = 64 << 10
+CACHED: Any = type(lru_cache(len))
+DEFINITIONS: Any = (type, FunctionType, Step, CACHED)
 
 
 class Pickled(BasePickler):  # type: ignore[misc]  # cloudpickle has no annotations
@@ -70,7 +72,7 @@ class Pickled(BasePickler):  # type: ignore[misc]  # cloudpickle has no annotati
             raise UnsupportedValue(f"{str(value)!r} is inside a pickled object; return it in a list, dict or dataclass")
         if isinstance(value, ModuleType):
             self.modules.add(value.__name__)
-        if not isinstance(value, (type, FunctionType, Step)):
+        if not isinstance(value, DEFINITIONS):
             return NotImplemented
         if names.is_importable(value):
             self.modules.add(value.__module__)
@@ -79,6 +81,8 @@ class Pickled(BasePickler):  # type: ignore[misc]  # cloudpickle has no annotati
             return (names.load, (names.name_of(value),)) if value.__module__ == "__main__" else NotImplemented
         if isinstance(value, Step):
             return type(value), (value.function, {})
+        if isinstance(value, CACHED):
+            return cached, (value.__wrapped__, value.cache_parameters())
         reduced = getattr(super(), "reducer_override", lambda _: NotImplemented)(value)
         self.has_code |= reduced is not NotImplemented and value.__module__ != "builtins"
         if reduced is NotImplemented:
@@ -106,7 +110,12 @@ class Pickled(BasePickler):  # type: ignore[misc]  # cloudpickle has no annotati
         return header | ({"@code": True} if self.has_code else {})
 
     def inline(self) -> dict[str, Any]:
-        return self.header() | {"@data": base64.b64encode(b"".join(self.chunks())).decode()}
+        data = b"".join(self.chunks())
+        if any(secret in data for secret in attempt.secrets):
+            raise UnsupportedValue(
+                f"the {self.kind.__qualname__} contains a secret, which cannot be masked in a pickle"
+            )
+        return self.header() | {"@data": base64.b64encode(data).decode()}
 
 
 class OrderedSet:
@@ -132,13 +141,13 @@ class Captures(BasePickler):  # type: ignore[misc]
     def persistent_id(self, value: Any) -> Any:
         if type(value) in (set, frozenset):
             return sorted(value, key=repr)
-        if not isinstance(value, (type, FunctionType, Step)):
+        if not isinstance(value, DEFINITIONS):
             return None
         if isinstance(value, type) or id(value) in self.seen or names.is_importable(value):
             return getattr(value, "__qualname__", "")
         self.seen.add(id(value))
-        if isinstance(value, Step):
-            return [value.function]
+        if isinstance(value, (Step, CACHED)):
+            return [vars(value)["__wrapped__"]]
         used = sorted(operands(value.__code__, "LOAD_GLOBAL") & value.__globals__.keys())
         captured = [*(value.__closure__ or ()), *(value.__globals__[name] for name in used)]
         return [value.__defaults__, value.__kwdefaults__, *captured]
@@ -149,6 +158,11 @@ def operands(code: CodeType, operation: str) -> frozenset[str]:
     """The names that a function, and those inside it, use with this operation."""
     inner = (operands(constant, operation) for constant in code.co_consts if isinstance(constant, CodeType))
     return frozenset(one.argval for one in dis.get_instructions(code) if one.opname == operation).union(*inner)
+
+
+def cached(function: Any, parameters: dict[str, Any]) -> Any:
+    """Rebuilds a function with `functools.cache` that a worker cannot import."""
+    return lru_cache(**parameters)(function)
 
 
 def is_in_working_directory(path: Path) -> bool:

@@ -8,6 +8,8 @@ from typing import NamedTuple
 # Set by a worker: for its whole life, and while it imports the modules of its tasks.
 in_worker = False
 is_importing = False
+# The values of the worker's secrets.
+secrets: list[bytes] = []
 
 
 class Attempt(NamedTuple):

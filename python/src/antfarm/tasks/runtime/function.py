@@ -34,10 +34,11 @@ class Function:
         self.function, self.keeps_files, self.bundle, self.find = function, keeps_files, bundle, find
         self.title = getattr(function, "__name__", "task")
         self.signature = inspect.signature(function)
-        self.result_hint = hints.hints_of(function).get("return", Any)
+        annotations = hints.hints_of.__wrapped__(function)  # The cache would keep closures alive.
+        self.result_hint = annotations.get("return", Any)
         self.restored = {
             parameter: hint
-            for parameter, hint in hints.hints_of(function).items()
+            for parameter, hint in annotations.items()
             if parameter != "return" and hints.contains(hint, hints.is_restored)
         }
         self.has_warned = function in (collect, rows_of)

@@ -31,6 +31,8 @@ def main() -> None:
     request_fd, reply_fd = int(os.environ["ANTFARM_REQUEST_FD"]), int(os.environ["ANTFARM_REPLY_FD"])
     os.set_inheritable(request_fd, False)
     os.set_inheritable(reply_fd, False)
+    if "relay" in manifest:
+        return relay(manifest["relay"], [request_fd, reply_fd])
     with open(request_fd, "rb") as requests, open(reply_fd, "wb") as replies:
         if problem:
             refuse(requests, replies, problem)
@@ -46,6 +48,16 @@ def prepare_interpreter() -> None:
     for stream in (sys.stdout, sys.stderr):
         if isinstance(stream, io.TextIOWrapper):
             stream.reconfigure(encoding="utf-8", errors="backslashreplace", line_buffering=True)
+
+
+def relay(path: str, pipes: list[int]) -> None:
+    """Lets the caller of `run(local=True)` serve this worker's pipes, and ends when it does."""
+    import socket
+
+    with socket.socket(socket.AF_UNIX) as caller:
+        caller.connect(path)
+        socket.send_fds(caller, [os.fsencode(BUNDLE)], pipes)
+        caller.recv(1)
 
 
 def refuse(requests: io.BufferedReader, replies: io.BufferedWriter, problem: str) -> None:

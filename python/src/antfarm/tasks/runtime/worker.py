@@ -24,14 +24,16 @@ from .output import flush_output, log
 
 MAX_ERROR_CHARACTERS = 500
 EXIT_SECONDS = 2
+# A graph can have a closure for each call, and each can hold large values.
+MAX_CLOSURES = 16
 QUOTED_TAG = f'"{TAG}"'
 
 
 class Worker:
-    """Imports the modules of a bundle's tasks, so that what they start belongs to the worker."""
+    """Calls the tasks of one bundle."""
 
     def __init__(self, bundle: str, manifest: dict[str, Any]) -> None:
-        self.bundle = bundle
+        self.bundle, self.manifest = bundle, manifest
         self.modules = set(manifest["modules"])
         self.made_idempotent = set(manifest["made_idempotent"])
         self.calls: dict[str, dict[str, Any]] = manifest["calls"]
@@ -41,7 +43,15 @@ class Worker:
         self.import_errors: dict[str, BaseException] = {}
         self.variables: dict[str, str] = {}
         self.has_unfinished_work = False
+        self.pid = os.getpid()
+        self.own_threads: set[threading.Thread] = set()
+        self.had_children = False
+
+    def start(self) -> None:
+        """Imports the modules of the tasks, so that what they start belongs to the worker."""
+        manifest = self.manifest
         attempt.in_worker = attempt.is_importing = True
+        attempt.secrets = [value for name in manifest["secrets"] if (value := os.environb.get(name.encode()))]
         os.environ.update(manifest["env"])
         sys.argv[1:] = manifest["argv"]
         for module in manifest["preload"]:
@@ -52,12 +62,12 @@ class Worker:
         attempt.is_importing = False
         if logging := sys.modules.get("logging"):
             logging.basicConfig(level=logging.INFO)
-        self.pid = os.getpid()
         self.own_threads = set(threading.enumerate())
         self.had_children = has_children()
 
     def serve(self, requests: BinaryIO, replies: BinaryIO) -> None:
         """Returns when the keeper closes `requests`. Exit handlers do not run while an attempt's work is half done."""
+        self.start()
         try:
             self.exchange(requests, replies)
         finally:
@@ -122,10 +132,9 @@ class Worker:
             found = function_of(self.find(name)) if pickle is None else self.load(pickle)
             if found is None:
                 raise GraphError(f"importing its module does not define {name}")
-            function = Function(found, target != name, self.bundle, self.find)
-            if pickle is not None:
-                return function  # Each call starts with the captured values, and holds none afterwards.
-            self.functions[target, pickle] = function
+            for key in [key for key in self.functions if key[1] is not None][:-MAX_CLOSURES]:
+                del self.functions[key]
+            self.functions[target, pickle] = Function(found, target != name, self.bundle, self.find)
         return self.functions[target, pickle]
 
     def marks(self, listed: list[Any]) -> Iterator[marks.Mark]:

@@ -36,11 +36,12 @@ USES_CLIENT = re.compile(rb"\bClient\b|antfarm\.client")
 
 
 class Needs(NamedTuple):
-    """The options of a graph that go into its bundle."""
+    """The options of a graph that go into its bundle. `relay` is the socket of a caller that runs the tasks itself."""
 
     files: Sequence[str]
     dependencies: Sequence[str] | Path | None
     env: Env
+    relay: str | None = None
 
 
 class Bundle:
@@ -78,6 +79,7 @@ class Bundle:
             "install": install,
             "made_idempotent": made_idempotent,
             **described,
+            **({"relay": needs.relay} if needs.relay else {}),
             **settings_for_workers(ModuleState(sources.files, contents.definitions, main_name()), needs.env, secrets),
         }
         code["manifest.json"] = json.dumps(manifest).encode()

@@ -18,7 +18,7 @@ MACHINE_PREFIXES = ("ANTFARM_", "CUDA_VISIBLE_", "LC_", "XDG_", "PYTHON", "VIRTU
 
 
 def settings_for_workers(state: ModuleState, env: Env, secrets: Iterable[str]) -> dict[str, Any]:
-    """The manifest's `env` and `argv`."""
+    """The manifest's `env`, `secrets` and `argv`."""
     values = dict(env) if isinstance(env, Mapping) else {name: os.environ.get(name) for name in names_in(env)}
     for name, value in values.items():
         if not isinstance(name, str) or not (name.isascii() and name.isidentifier()) or name.startswith("ANTFARM_"):
@@ -39,7 +39,7 @@ def settings_for_workers(state: ModuleState, env: Env, secrets: Iterable[str]) -
             f"a task reads the global {name}, but does not see what this script's main code assigns to it; pass it as an argument"
         )
     variables = {name: value for name, value in sorted(values.items()) if value is not None}
-    return {"env": variables, "argv": sys.argv[1:] if state.reads_flags() else []}
+    return {"env": variables, "secrets": sorted(secrets), "argv": sys.argv[1:] if state.reads_flags() else []}
 
 
 def names_in(env: Sequence[str]) -> Sequence[str]:

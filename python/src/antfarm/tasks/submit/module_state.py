@@ -159,8 +159,8 @@ def local_names(code: ast.AST) -> set[str]:
             names.add(node.arg)
         elif isinstance(node, ast.Name) and isinstance(node.ctx, ast.Store):
             names.add(node.id)
-        elif isinstance(node, DEFINITIONS) and node is not code:
-            names.add(node.name)
+        elif isinstance(node, (*DEFINITIONS, ast.ExceptHandler)) and node is not code:
+            names.add(node.name or "")
     return names - declared_global(code)
 
 

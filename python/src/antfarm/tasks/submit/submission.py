@@ -26,6 +26,7 @@ from ..errors import GraphError, GraphWarning
 from ..names import find_local
 from ..values import FILE, TAG
 from .bundle import Bundle, Needs, write_files
+from .in_process import for_this_process
 from .run import Run
 from .yaml import to_yaml
 
@@ -45,6 +46,7 @@ class Submission:
         # Workers see the decorators. Leaving those tasks out lets graphs that call different ones share a bundle.
         idempotent = set(idempotent_tasks(header | {"nodes": scope.nodes}))
         made_idempotent = sorted(name for name in idempotent if not is_declared_idempotent(find_local(name)))
+        self.is_local = needs.relay is not None
         secret_names = secrets_in(header | {"nodes": scope.nodes})
         self.bundle = Bundle(self.contents, scope.calls, needs, made_idempotent, secret_names)
 
@@ -144,7 +146,8 @@ class Submission:
                 if self.bundle.installs:
                     node["requires"] = node.get("requires", {}) | INSTALL_LABEL
         params = {"params": self.header["params"] | self.params} if self.params else {}
-        return self.header | params | {"files": [directory], "nodes": nodes}
+        graph = self.header | params | {"files": [directory], "nodes": nodes}
+        return for_this_process(graph) if self.is_local else graph
 
     @contextmanager
     def explaining_size(self) -> Iterator[None]:

@@ -16,7 +16,7 @@ from collections import Counter
 from collections.abc import Iterable
 from dataclasses import dataclass
 from pathlib import Path
-from typing import NamedTuple
+from typing import NamedTuple, TypedDict
 
 import antfarm
 from antfarm import Client, dev, subgraph, task
@@ -45,6 +45,15 @@ class Derived:
 
     def __post_init__(self):
         self.twice = {2 * self.x}
+
+
+class Row(TypedDict):
+    n: int
+
+
+@task(effects="pure")
+def row() -> Row:
+    return {"n": 3}
 
 
 class Tagged(dict):

@@ -1,5 +1,7 @@
 """Nested tasks, and the state of the caller that tasks see."""
 
+import asyncio
+import dataclasses
 import functools
 import os
 import subprocess
@@ -10,7 +12,7 @@ import time
 import pytest
 from clusters import PATIENCE_SECONDS
 from scripts import command, python, write
-from steps import divide, join, pair, same, speak, text
+from steps import divide, join, later, pair, same, speak, text
 from steps import write as write_file
 
 from antfarm import Graph, GraphError, GraphWarning, RunFailed, task
@@ -62,7 +64,14 @@ def test_a_local_run_calls_the_tasks_in_this_thread_with_the_conversions_of_a_cl
     with Graph("here", env={"STAGE": "test"}, on_failure="continue") as graph:
         found = [here(), text(pair(1)), same.options(if_="false")(1), join(write_file.map("ab")), same({1})]
         failed = divide(1, 0)
-    run = graph.run(local=True, check=False)
+        awaited = later(1)
+
+    async def in_a_notebook():
+        return graph.run(local=True, check=False)
+
+    with pytest.warns(GraphWarning, match="env cannot change what a module has already read from STAGE"):
+        run = asyncio.run(in_a_notebook())
+    assert run.result(awaited) == 1
     expected = [[os.getpid(), threading.get_ident(), "test"], repr(pair(1)), "a b", {1}]
     assert run.result(found[:2] + found[3:]) == expected and run.client.node(run.id, "same")["state"] == "skipped"
     assert (os.getcwd(), os.listdir(), os.environ.get("STAGE")) == (str(tmp_path), [], None)
@@ -101,6 +110,42 @@ print(graph.run().result(row) == Row(4))
 """
     write(tmp_path, {"beside.py": "FACTOR = 2"})
     assert python("-c", source, cwd=tmp_path).stdout == "True\n"
+
+
+def test_a_class_from_a_cell_counts_as_source_and_a_result_does_not_change_it(name):
+    cell = """
+@dataclass
+class Price:
+    cents: int
+    def total(self): return self.cents * FACTOR
+class Box:
+    limit = 1
+    def __init__(self, price): self.price = price
+make, total = task(lambda price: [price, Box(price)]), task(lambda found: found[1].price.total())
+"""
+
+    def run_cell(factor):
+        scope = {"__name__": "__main__", "dataclass": dataclasses.dataclass, "task": task, "FACTOR": factor}
+        exec(cell, scope)  # noqa: S102
+        with Graph("cell") as graph:
+            made = scope["make"].options(name="make")(scope["Price"](2))
+            found = [scope["total"](made), same(made[0].cents), made]
+        return scope, graph.run(id=name, resume=True, check=False), found
+
+    assert run_cell(None)[1].state == "failed"
+    scope, run, found = run_cell(3)
+    scope["FACTOR"], scope["Box"].limit = 4, 2
+    total, cents, (price, box) = run.result(found)
+    assert (total, cents, len(run.client.attempts(name, "make"))) == (6, 2, 1)
+    assert (price, price.total(), type(box), box.limit) == (scope["Price"](2), 8, scope["Box"], 2)
+
+
+def test_a_closure_that_reads_a_variable_of_the_caller_warns(monkeypatch):
+    monkeypatch.setenv("REGION", "eu")
+    with Graph("region") as graph:
+        task(lambda: os.getenv("REGION"))()
+    with pytest.warns(GraphWarning, match="depends on the variable REGION"):
+        graph.run()
 
 
 def test_a_script_and_its_workers_agree_on_the_classes_of_the_script(tmp_path):
@@ -177,7 +222,7 @@ def test_flags_stay_out_of_the_bundle_unless_an_import_or_a_task_reads_them(tmp_
     assert "password" not in (tmp_path / "g.files/manifest.json").read_text()
 
 
-@pytest.mark.parametrize("main", ["MODE['dry'] = True", "configure()"])
+@pytest.mark.parametrize("main", ["MODE['dry'] = True", "MODE.update(dry=True)", "configure()"])
 def test_a_global_that_only_the_main_code_sets_warns(tmp_path, main):
     configure = "def configure():\n    global MODE\n    MODE = {'dry': True}\n" * (main == "configure()")
     source = f"MODE = {{}}\n{configure}@task\ndef job(): return [answer for answer in MODE]"
@@ -205,7 +250,10 @@ def test_map_zip_takes_literal_and_computed_lists():
     with Graph("zip") as graph:
         found = [join.map_zip("ab", [1, {2}], end="!"), join.map_zip(same(["a", "b"]), range(2))]
         found += [join.map_zip(same.map("ab"), [0, same(1)]), join.map_zip(same([]), [])]
-    assert graph.run().result(found) == [["a1!", "b{2}!"], ["a0", "b1"], ["a0", "b1"], []]
+        found += [join.options(if_=lambda _, number: number > 0).map_zip("ab", range(2))]
+    run = graph.run()
+    assert run.result(found) == [["a1!", "b{2}!"], ["a0", "b1"], ["a0", "b1"], [], [None, "b1"]]
+    assert list(run.as_completed(found[3])) == []
     assert join.map_zip("ab", range(2)) == ["a0", "b1"]
     with Graph("unequal") as graph:
         join.map_zip(same([1]), [])

@@ -3,15 +3,16 @@
 import datetime
 import decimal
 import os
+import threading
 from collections import Counter, OrderedDict, defaultdict
 from http import HTTPStatus
 
 import arrays
 import numpy as np
 import pytest
-from steps import Derived, Pair, Point, Tagged, count, pair, same, text, today
+from steps import Derived, Pair, Point, Tagged, count, pair, row, same, text, today
 
-from antfarm import Graph, GraphError, RunFailed, approval, subgraph, task, tool
+from antfarm import Graph, GraphError, GraphWarning, RunFailed, approval, subgraph, task, tool
 from antfarm.tasks import pickles
 
 pytestmark = [pytest.mark.usefixtures("cluster"), pytest.mark.filterwarnings("error::antfarm.GraphWarning")]
@@ -42,9 +43,17 @@ def test_no_object_loses_state_and_a_dataclass_keeps_its_fields_readable():
     tagged.note = "kept"
     with Graph("state") as graph:
         derived = same(Derived(2))
-        found = [derived, same(tagged), same(derived.x)]
+        found = [derived, same(tagged), same([derived.x, same(tagged)["a"], row()["n"]])]
     derived, tagged, x = graph.run().result(found)
-    assert (derived.twice, tagged.note, tagged, x) == ({4}, "kept", {"a": 1}, 2)
+    assert (derived.twice, tagged.note, tagged, x) == ({4}, "kept", {"a": 1}, [2, 1, 3])
+
+
+def test_an_attribute_that_cannot_be_pickled_is_left_out_with_a_warning():
+    derived = Derived(2)
+    derived.twice = threading.Lock()
+    with Graph("state") as graph, pytest.warns(GraphWarning, match="attributes twice of a Derived will be missing"):
+        found = text(derived)
+    assert graph.run().result(found) == "Derived(x=2)"
 
 
 def test_a_conversion_follows_the_annotation_of_either_side():

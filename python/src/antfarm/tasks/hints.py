@@ -11,9 +11,7 @@ from enum import Enum
 from functools import lru_cache
 from pathlib import Path, PurePath
 from types import NoneType, SimpleNamespace, UnionType
-from typing import Any, Union, get_args, get_origin, get_type_hints, is_typeddict
-
-from . import names
+from typing import Any, Union, get_args, get_origin, get_type_hints
 
 SEQUENCES = (list, abc.Sequence, abc.Iterable, abc.Collection)
 MAPPINGS = (dict, abc.Mapping)
@@ -42,6 +40,11 @@ def fields_of(hint: Any) -> dict[str, Any]:
     if is_tuple(kind):
         return {name: hints_of(kind).get(name, Any) for name in getattr(kind, "_fields", ())}
     return hints_of(kind) if is_typeddict(kind) else {}
+
+
+def is_typeddict(kind: Any) -> bool:
+    """Also knows those of typing_extensions."""
+    return isinstance(kind, type) and hasattr(kind, "__required_keys__")
 
 
 def is_tuple(hint: Any) -> bool:
@@ -81,9 +84,7 @@ def is_pickled(hint: Any) -> bool:
     kind = class_of(hint)
     if kind is None or kind is NoneType or is_path(kind) or getattr(kind, "_is_protocol", False):
         return False
-    if dataclasses.is_dataclass(kind):
-        return not names.is_importable(kind)
-    is_json = any(issubclass(plain, kind) for plain in JSON_TYPES) or is_converted(kind) or is_typeddict(kind)
+    is_json = kind in JSON_TYPES or is_restored(kind) or is_typeddict(kind)
     return not is_json and not inspect.isabstract(kind) and kind.__module__ != "numbers"
 
 

@@ -12,6 +12,22 @@ from .runtime import attempt
 
 GUARDS = ("__name__ == '__main__'", "'__main__' == __name__")
 
+# In a worker, the classes that its bundle has as a pickle, because no module defines them on import. Values name such
+# a class too, so that editing it is like editing source: arguments stay equal, and kept results get the new methods.
+bundled_classes: dict[str, type] = {}
+
+
+def name_in(classes: dict[str, type], kind: type) -> str | None:
+    return next((name for name, one in classes.items() if one is kind), None)
+
+
+def add_class(classes: dict[str, type], kind: type) -> str:
+    """Gives a class a name among those of one bundle."""
+    name = name_in(classes, kind) or f":{kind.__qualname__}"
+    while classes.setdefault(name, kind) is not kind:
+        name += "'"
+    return name
+
 
 def name_of(definition: Any) -> str:
     """The name under which a worker finds a function or class that `is_importable`."""

@@ -15,10 +15,11 @@ import pickle
 import struct
 import sys
 from collections.abc import Iterator, Mapping
-from functools import lru_cache
+from functools import lru_cache, partial
 from pathlib import Path
 from types import CodeType, FunctionType, ModuleType, SimpleNamespace
 from typing import Any
+from weakref import WeakSet
 
 from . import names
 from .build.handles import Deferred
@@ -37,15 +38,22 @@ ALIGNMENT = 64
 MIN_BUFFER_BYTES = 64 << 10
 CACHED: Any = type(lru_cache(len))
 DEFINITIONS: Any = (type, FunctionType, Step, CACHED)
+# Loading a pickle that defines one of these again would reset its attributes, and freeze the globals of its methods.
+OWN_CLASSES: WeakSet[type] = WeakSet()
 
 
 class Pickled(BasePickler):  # type: ignore[misc]  # cloudpickle has no annotations
-    """A pickled value, with the modules that loading it imports. Raises UnsupportedValue."""
+    """A pickled value, with the modules that loading it imports. Raises UnsupportedValue.
 
-    def __init__(self, value: Any) -> None:
+    A class that no worker can import is added to `classes`. Without that, the pickle defines it, unless the running
+    bundle has it or `defines_all` is set.
+    """
+
+    def __init__(self, value: Any, classes: dict[str, type] | None = None, *, defines_all: bool = False) -> None:
         stream = io.BytesIO()
         super().__init__(stream, protocol=5, buffer_callback=self.stays_in_stream)
-        self.kind = type(value)
+        self.kind, self.classes, self.defines_all = type(value), classes, defines_all
+        self.variables: set[str] = set()
         self.parts: list[memoryview] = []
         self.modules: set[str] = set()
         self.definitions: set[tuple[str, str]] = set()
@@ -84,11 +92,18 @@ class Pickled(BasePickler):  # type: ignore[misc]  # cloudpickle has no annotati
         if isinstance(value, CACHED):
             return cached, (value.__wrapped__, value.cache_parameters())
         reduced = getattr(super(), "reducer_override", lambda _: NotImplemented)(value)
+        if isinstance(value, type) and reduced is not NotImplemented and value.__module__ != "builtins":
+            OWN_CLASSES.add(value)
+            known = names.name_in(names.bundled_classes, value)
+            name = known if self.classes is None else names.add_class(self.classes, value)
+            if name and not self.defines_all:
+                return bundled_class, (name,)
         self.has_code |= reduced is not NotImplemented and value.__module__ != "builtins"
         if reduced is NotImplemented:
             self.modules.add(value.__module__)
         elif isinstance(value, FunctionType):
             self.modules.update(operands(value.__code__, "IMPORT_NAME"))
+            self.variables.update(variables_in(value.__code__))
         return reduced
 
     def chunks(self) -> Iterator[bytes | memoryview]:
@@ -160,6 +175,21 @@ def operands(code: CodeType, operation: str) -> frozenset[str]:
     return frozenset(one.argval for one in dis.get_instructions(code) if one.opname == operation).union(*inner)
 
 
+def variables_in(code: CodeType) -> Iterator[str]:
+    """The texts in a function that reads the environment, among which are the names of its variables."""
+    for constant in code.co_consts:
+        if isinstance(constant, CodeType):
+            yield from variables_in(constant)
+        elif isinstance(constant, str) and {"getenv", "environ"} & set(code.co_names):
+            yield constant
+
+
+def bundled_class(name: str, classes: Mapping[str, type] = names.bundled_classes) -> type:
+    if name not in classes:
+        raise GraphError(f"a pickle needs the class {name.strip(':')}, which no task of this graph uses any more")
+    return classes[name]
+
+
 def cached(function: Any, parameters: dict[str, Any]) -> Any:
     """Rebuilds a function with `functools.cache` that a worker cannot import."""
     return lru_cache(**parameters)(function)
@@ -179,11 +209,16 @@ def version_of(package: str) -> str | None:
 
 
 class Unpickler(pickle.Unpickler):
+    classes: Mapping[str, type]
+
     def find_class(self, module: str, name: str) -> Any:
-        return super().find_class(names.local_name(module), name)
+        found = super().find_class(names.local_name(module), name)
+        if module.startswith("cloudpickle") and name == "_class_setstate":
+            return lambda kind, state: kind if kind in OWN_CLASSES else found(kind, state)
+        return partial(bundled_class, classes=self.classes) if found is bundled_class else found
 
 
-def load(header: Mapping[str, Any]) -> Any:
+def load(header: Mapping[str, Any], classes: Mapping[str, type] = names.bundled_classes) -> Any:
     """Loads a pickle whose `@file`, if it has one, is a path by now."""
     check_versions(header, is_exact=False)
     file: Path | None = header.get("@file")
@@ -199,8 +234,10 @@ def load(header: Mapping[str, Any]) -> Any:
         offset += -offset % ALIGNMENT if parts else 0
         parts.append(data[offset : offset + size])
         offset += size
+    unpickler = Unpickler(io.BytesIO(parts[0]), buffers=parts[1:])
+    unpickler.classes = classes
     try:
-        return Unpickler(io.BytesIO(parts[0]), buffers=parts[1:]).load()
+        return unpickler.load()
     except Exception:
         check_versions(header, is_exact=True)
         raise

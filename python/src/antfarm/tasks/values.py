@@ -7,20 +7,22 @@ keeps its value inside a list.
 
 from __future__ import annotations
 
+import copy
 import dataclasses
 import math
 from collections.abc import Callable
 from enum import Enum
+from functools import cached_property
 from pathlib import Path
 from typing import Any
 
-from .errors import GraphError, UnsupportedValue
+from .errors import GraphError, UnsupportedValue, warn_caller
 from .hints import fields_of, is_numpy_scalar, restore
-from .names import is_importable, name_of
+from .names import bundled_classes, is_importable, name_in, name_of
 
 TAG = "@py"
-FILE, PICKLE = "file", "pickle"
-# The attributes of a dataclass that are not fields.
+FILE, PICKLE, MAPPING = "file", "pickle", "mapping"
+# A pickle of the attributes of a dataclass that are not fields, or of a mapping without its items.
 STATE = "@state"
 # The directories of an attempt that hold the files of its arguments and of its result.
 INPUTS, OUTPUTS = "_in", "_out"
@@ -89,7 +91,7 @@ class Encoder:
         if isinstance(value, Enum):
             return self.other(value)
         if self.can_pickle() and has_attributes(value):
-            return self.other(value)
+            return self.mapping_with_attributes(value, depth) if isinstance(value, dict) else self.other(value)
         pickles, conversions = self.pickles, len(self.converted_ids)
         if isinstance(value, (list, tuple, range)):
             plain = self.items(value, depth)
@@ -108,6 +110,25 @@ class Encoder:
         if not is_pickle(plain):
             self.converted_ids.append(id(value))
         return plain
+
+    def mapping_with_attributes(self, value: dict[Any, Any], depth: int) -> Any:
+        if not all(type(key) is str and is_text(key) and key[:1] not in "@$" and "{{" not in key for key in value):
+            return self.other(value)
+        empty = copy.copy(value)
+        empty.clear()
+        state = self.state(empty, f"the attributes of a {type(value).__qualname__}")
+        return ({TAG: MAPPING} | state if state else {}) | self.mapping(value, depth)
+
+    def state(self, state: Any, description: str) -> dict[str, Any]:
+        """The JSON is useful without such attributes, so one like an open connection only gives a warning."""
+        try:
+            return {STATE: self.pickle(state, "")}
+        except UnsupportedValue as error:
+            self.warn(f"{description} will be missing: {error.reason.rpartition('pickle says: ')[2]}")
+            return {}
+
+    def warn(self, message: str) -> None:
+        warn_caller(message)
 
     def items(self, value: Any, depth: int) -> list[Any]:
         items: list[Any] = []
@@ -141,12 +162,17 @@ class Encoder:
             name = type(value).__qualname__
             return self.pickle(value, f"a worker cannot import {name}; define it at the top level of a module")
         fields = {field.name: getattr(value, field.name) for field in dataclasses.fields(value)}
-        state = {name: it for name, it in getattr(value, "__dict__", {}).items() if name not in fields}
-        extra = {STATE: self.pickle(state, "")} if state and self.can_pickle() else {}
+        kind, attributes = type(value), getattr(value, "__dict__", {})
+        others = [name for name in attributes if name not in fields and self.can_pickle()]
+        state = {
+            name: attributes[name] for name in others if not isinstance(getattr(kind, name, None), cached_property)
+        }
+        extra = self.state(state, f"the attributes {', '.join(state)} of a {kind.__qualname__}") if state else {}
         return tag | self.entries(fields, ".{}", depth) | extra
 
     def class_tag(self, kind: type) -> dict[str, Any] | None:
-        return {TAG: name_of(kind)} if is_importable(kind) else None
+        name = name_of(kind) if is_importable(kind) else self.can_pickle() and name_in(bundled_classes, kind)
+        return {TAG: name} if name else None
 
     def file(self, path: Path) -> Any:
         raise UnsupportedValue("only tasks take files")
@@ -164,7 +190,11 @@ class Encoder:
         from .pickles import Pickled
 
         self.pickles += 1
-        return self.place_pickle(Pickled(value))
+        return self.place_pickle(Pickled(value, self.classes()))
+
+    def classes(self) -> dict[str, type] | None:
+        """The classes of the bundle that is being built, if any."""
+        return None
 
     def place_pickle(self, pickled: Any) -> dict[str, Any]:
         """Puts a `Pickled` into the JSON or into a file."""
@@ -201,10 +231,10 @@ def refuse_pickles(value: Any) -> Any:
     return value
 
 
-def load_pickle(header: dict[str, Any]) -> Any:
+def load_pickle(header: dict[str, Any], classes: dict[str, type] = bundled_classes) -> Any:
     from .pickles import load
 
-    return load(header)
+    return load(header, classes)
 
 
 def decode(
@@ -226,6 +256,11 @@ def decode(
         return fields
     if tag == PICKLE:
         return load(fields)
+    if tag == MAPPING and is_pickle(value.get(STATE)):
+        mapping = {} if fields[STATE] is None else fields[STATE]
+        for key in [key for key in fields if key not in (TAG, STATE)]:
+            mapping[key] = fields[key]
+        return mapping
     if tag == FILE:
         if any(fields[key] in ("", ".", "..") or "/" in fields[key] for key in ("id", "name")):
             raise GraphError(f"{fields!r:.200} does not name a file")

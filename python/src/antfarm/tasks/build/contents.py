@@ -35,6 +35,9 @@ class Contents(Encoder):
         # The module and name of each function or class that a worker imports, and each task by its name in nodes.
         self.definitions: set[tuple[str, str]] = set()
         self.functions: dict[str, Callable[..., Any]] = {}
+        # The classes that no worker can import, and the variables that pickled functions may read. Copies share them.
+        self.own_classes: dict[str, type] = {}
+        self.variables: set[str] = set()
         self.warned: set[str] = set()
         self.files: dict[str, Entry] = {}
         # For errors about size: the argument being encoded, and the bytes of files in each.
@@ -45,6 +48,7 @@ class Contents(Encoder):
         other = Contents()
         other.task_modules, other.class_modules = self.task_modules.copy(), self.class_modules.copy()
         other.definitions, other.functions = self.definitions.copy(), self.functions.copy()
+        other.own_classes, other.variables = self.own_classes, self.variables
         other.files, other.file_bytes = self.files.copy(), self.file_bytes.copy()
         return other
 
@@ -65,6 +69,7 @@ class Contents(Encoder):
         """Records the modules that a pickle needs, and returns its JSON."""
         self.class_modules |= pickled.modules
         self.definitions |= pickled.definitions
+        self.variables |= pickled.variables
         if pickled.size <= MAX_INLINE_BYTES and not is_file:
             return pickled.inline()
         if pickled.size > MAX_BUNDLE_BYTES:

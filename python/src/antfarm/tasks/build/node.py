@@ -8,10 +8,10 @@ from pathlib import Path
 from types import GenericAlias
 from typing import Any
 
-from .. import hints, marks
+from .. import hints, marks, names
 from ..errors import GraphError, UnsupportedValue
 from ..runtime import attempt
-from ..values import INPUTS, OUTPUTS, Encoder
+from ..values import INPUTS, OUTPUTS, TAG, Encoder
 from .handles import Condition, Handle, Producer, Source, truth
 from .scope import Scope
 
@@ -60,7 +60,16 @@ class Node(Encoder):
         return self.scope.contents.add_pickle(pickled)
 
     def class_tag(self, kind: type) -> dict[str, Any] | None:
-        return self.scope.contents.class_tag(kind)
+        contents = self.scope.contents
+        return contents.class_tag(kind) or (
+            {TAG: names.add_class(contents.own_classes, kind)} if self.takes_pickles else None
+        )
+
+    def classes(self) -> dict[str, type]:
+        return self.scope.contents.own_classes
+
+    def warn(self, message: str) -> None:
+        self.scope.contents.warn_once(message)
 
     def file(self, path: Path) -> Any:
         self.local_files += 1

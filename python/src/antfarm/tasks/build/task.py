@@ -87,7 +87,13 @@ class Step(ABC, Generic[P, R]):
         rows: Any = rows_of(*lists) if is_known or scope is None else internal(rows_of, lists)
         if scope is None:
             return [call(*row, **kwargs) for row in rows]
-        return cast("list[R]", Step._map(self, scope, rows, (), kwargs, len(lists)))
+        test = self._options.get("if_")
+        step = (
+            self._with(self._options | {"if_": lambda row: test(*(row[at] for at in range(len(lists))))})
+            if callable(test)
+            else self
+        )
+        return cast("list[R]", Step._map(step, scope, rows, (), kwargs, len(lists)))
 
     def _map(self, scope: Scope, items: Any, args: tuple[Any, ...], kwargs: dict[str, Any], width: int = 0) -> Any:
         """With a `width`, each item is a list of that many arguments."""
@@ -199,7 +205,7 @@ class Task(Step[P, R]):
 
         scope.contents.place = f"{self._title}(): the function with what it captures"
         try:
-            function = scope.contents.add_pickle(Pickled(self.function), is_file=True)
+            function = scope.contents.add_pickle(Pickled(self.function, scope.contents.own_classes), is_file=True)
         except UnsupportedValue as error:
             raise error.within(scope.contents.place) from None
         return f"{Captures(self.function).digest}:{self._name}", function

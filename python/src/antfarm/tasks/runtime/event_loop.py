@@ -12,6 +12,9 @@ LOOP = asyncio.new_event_loop()
 
 def run(coroutine: Coroutine[Any, Any, Any]) -> Any:
     """Like `asyncio.run`, it ends the tasks and threads that the coroutine leaves, before they reach another attempt."""
+    if asyncio._get_running_loop():  # A notebook has called `run(local=True)`.
+        with ThreadPoolExecutor() as thread:
+            return thread.submit(run, coroutine).result()
     asyncio.set_event_loop(LOOP)
     LOOP.set_default_executor(executor := ThreadPoolExecutor(thread_name_prefix="asyncio"))
     try:

@@ -13,6 +13,7 @@ from typing import Any
 from ..errors import GraphError, UnsupportedValue
 from ..values import FILE, INPUTS, MAX_INLINE_BYTES, OUTPUTS, PICKLE, TAG, Encoder, check_text
 from .attempt import current_attempt
+from .output import warn
 
 # By default, a cluster refuses a result of more than 64 KiB.
 MAX_RESULT_BYTES = 64 << 10
@@ -48,6 +49,9 @@ class AttemptFiles(Encoder):
             del self.converted_ids[conversions:]
             return self.pickle(value, "")
         return encoded
+
+    def warn(self, message: str) -> None:
+        warn(message)
 
     def can_pickle(self) -> bool:
         return True

@@ -98,6 +98,9 @@ class WithoutFiles(Encoder):
     def file(self, path: Path) -> Any:
         raise UnsupportedValue("to return a file, put Path into the return annotation, or set returns_files=True")
 
+    def warn(self, message: str) -> None:
+        warn(message)
+
     def can_pickle(self) -> bool:
         return True
 

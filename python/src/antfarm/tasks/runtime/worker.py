@@ -42,7 +42,7 @@ class Worker:
         self.functions: dict[tuple[str, int | None], Function] = {}
         self.import_errors: dict[str, BaseException] = {}
         self.variables: dict[str, str] = {}
-        self.has_unfinished_work = False
+        self.has_unfinished_work = self.has_classes = False
         self.pid = os.getpid()
         self.own_threads: set[threading.Thread] = set()
         self.had_children = False
@@ -101,6 +101,9 @@ class Worker:
         name = None
         try:
             self.enter(request["dir"], request["env"])
+            if "classes" in self.manifest and not self.has_classes:
+                names.bundled_classes.update(self.load(self.manifest["classes"]))
+                self.has_classes = True
             target, args, *kwargs = request["args"]
             call = self.call_of(self.variables.get("ANTFARM_NODE", "")) if self.calls else {}
             function, name = self.function(target, call.get("function")), target.removesuffix("+")
@@ -164,7 +167,7 @@ class Worker:
             raise self.import_errors[module]
         if module in self.modules:
             __import__(module)
-        return names.find(name)
+        return names.bundled_classes.get(name) or names.find(name)
 
     def report(self, error: BaseException) -> dict[str, Any]:
         """Logs the traceback without this runtime's frames, and returns the fields of the reply."""

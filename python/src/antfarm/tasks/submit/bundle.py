@@ -73,6 +73,8 @@ class Bundle:
         if installation:
             code |= {f"install/{name}": text.encode() for name, text in installation.files().items()}
             install = installation.manifest()
+        state = ModuleState(sources.files, contents.definitions, main_name())
+        variables = state.variables() | contents.variables
         manifest = {
             "preload": sorted(sources.preload),
             "modules": sorted(sources.visited),
@@ -80,7 +82,7 @@ class Bundle:
             "made_idempotent": made_idempotent,
             **described,
             **({"relay": needs.relay} if needs.relay else {}),
-            **settings_for_workers(ModuleState(sources.files, contents.definitions, main_name()), needs.env, secrets),
+            **settings_for_workers(state, variables, needs.env, secrets, is_local=needs.relay is not None),
         }
         code["manifest.json"] = json.dumps(manifest).encode()
         self.files = contents.files | {name: Entry(content) for name, content in code.items()}
@@ -135,7 +137,7 @@ def describe_calls(calls: Mapping[str, Call], contents: Contents) -> dict[str, A
         if id(hint) not in hints:
             hints[id(hint)] = None
             with suppress(UnsupportedValue):
-                hints[id(hint)] = index_of(contents.add_pickle(Pickled(hint)))
+                hints[id(hint)] = index_of(contents.add_pickle(Pickled(hint, contents.own_classes)))
         return hints[id(hint)]
 
     described: dict[str, dict[str, Any]] = {}
@@ -148,7 +150,19 @@ def describe_calls(calls: Mapping[str, Call], contents: Contents) -> dict[str, A
                 entry.setdefault("marks", []).append([path, index])
         if function and entry.setdefault("function", index_of(function)) != index_of(function):
             raise GraphError(f"give the node {node} a name that is not a number")
-    return {"calls": described, "pickles": list(map(json.loads, pickles))}
+    classes = {"classes": index_of(pickle_classes(contents))} if contents.own_classes else {}
+    return classes | {"calls": described, "pickles": list(map(json.loads, pickles))}
+
+
+def pickle_classes(contents: Contents) -> dict[str, Any]:
+    from ..pickles import Pickled
+
+    contents.place = f"one of the classes {', '.join(kind.__qualname__ for kind in contents.own_classes.values())}"
+    try:
+        Pickled(dict(contents.own_classes), contents.own_classes, defines_all=True)  # This adds those that they use.
+        return contents.add_pickle(Pickled(contents.own_classes, defines_all=True), is_file=True)
+    except UnsupportedValue as error:
+        raise error.within(contents.place) from None
 
 
 def write_files(files: Mapping[str, Entry], root: Path) -> None:

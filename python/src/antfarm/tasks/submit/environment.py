@@ -17,8 +17,10 @@ MACHINE_VARIABLES = ("HOME", "HOSTNAME", "LANG", "LOGNAME", "PATH", "PWD", "SHEL
 MACHINE_PREFIXES = ("ANTFARM_", "CUDA_VISIBLE_", "LC_", "XDG_", "PYTHON", "VIRTUAL_ENV")
 
 
-def settings_for_workers(state: ModuleState, env: Env, secrets: Iterable[str]) -> dict[str, Any]:
-    """The manifest's `env`, `secrets` and `argv`."""
+def settings_for_workers(
+    state: ModuleState, read: set[str], env: Env, secrets: Iterable[str], *, is_local: bool
+) -> dict[str, Any]:
+    """The manifest's `env`, `secrets` and `argv`. `read` are the variables on which tasks depend."""
     values = dict(env) if isinstance(env, Mapping) else {name: os.environ.get(name) for name in names_in(env)}
     for name, value in values.items():
         if not isinstance(name, str) or not (name.isascii() and name.isidentifier()) or name.startswith("ANTFARM_"):
@@ -28,7 +30,18 @@ def settings_for_workers(state: ModuleState, env: Env, secrets: Iterable[str]) -
     secrets = set(secrets)
     if both := secrets & values.keys():
         raise GraphError(f"{min(both)} is in both env and secrets; env would store its value with the graph")
-    for name in sorted((state.variables() & os.environ.keys()).difference(values, secrets, MACHINE_VARIABLES)):
+    if not is_local:
+        warn_about_lost_state(state, read.difference(values, secrets))
+    elif others := sorted(name for name in read if values.get(name) not in (None, os.environ.get(name))):
+        warn_caller(
+            f"with local=True, env cannot change what a module has already read from {others[0]}; set it before the script starts"
+        )
+    variables = {name: value for name, value in sorted(values.items()) if value is not None}
+    return {"env": variables, "secrets": sorted(secrets), "argv": sys.argv[1:] if state.reads_flags() else []}
+
+
+def warn_about_lost_state(state: ModuleState, read: set[str]) -> None:
+    for name in sorted((read & os.environ.keys()).difference(MACHINE_VARIABLES)):
         if not name.startswith(MACHINE_PREFIXES):
             warn_caller(
                 f'a task depends on the variable {name}, which is set here but does not travel. Pass Graph(env=["{name}"]) '
@@ -38,8 +51,6 @@ def settings_for_workers(state: ModuleState, env: Env, secrets: Iterable[str]) -
         warn_caller(
             f"a task reads the global {name}, but does not see what this script's main code assigns to it; pass it as an argument"
         )
-    variables = {name: value for name, value in sorted(values.items()) if value is not None}
-    return {"env": variables, "secrets": sorted(secrets), "argv": sys.argv[1:] if state.reads_flags() else []}
 
 
 def names_in(env: Sequence[str]) -> Sequence[str]:

@@ -56,7 +56,7 @@ class OwnWorker(Worker):
     """Calls the functions that this process has already imported."""
 
     def find(self, name: str) -> Any:
-        return names.find_local(name)
+        return names.bundled_classes.get(name) or names.find_local(name)
 
     def report(self, error: BaseException) -> dict[str, Any]:
         if isinstance(error, KeyboardInterrupt):
@@ -77,6 +77,7 @@ class Relay:
     def __init__(self, stack: ExitStack) -> None:
         self.path = os.path.join(stack.enter_context(tempfile.TemporaryDirectory(prefix="antfarm-")), "relay")
         self.listener = stack.enter_context(socket.socket(socket.AF_UNIX))
+        stack.callback(names.bundled_classes.clear)
         self.listener.bind(self.path)
         self.listener.listen()
 

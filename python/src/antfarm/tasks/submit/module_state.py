@@ -18,6 +18,7 @@ from ..names import is_guard
 
 FUNCTIONS = (ast.FunctionDef, ast.AsyncFunctionDef)
 DEFINITIONS = (*FUNCTIONS, ast.ClassDef)
+MUTATORS = ("add", "append", "clear", "extend", "insert", "pop", "remove", "setdefault", "update")
 FLAG_READERS = ("argv", "parse_args", "parse_known_args", "parse_intermixed_args")
 
 # A module, and a name in it. An empty name stands for the whole module.
@@ -67,7 +68,8 @@ class Module:
             for name in {*assigned(statement), *receiver(statement)}:
                 self.uses[name].add(statement)
             if isinstance(statement, FUNCTIONS):
-                for name in declared_global(statement):
+                changed = {name for one in statement.body for name in assigned(one)} - local_names(statement)
+                for name in changed:
                     self.assigned_by[name].add(statement.name)
             elif not isinstance(statement, ast.ClassDef):
                 self.on_import.add(statement)
@@ -165,10 +167,15 @@ def local_names(code: ast.AST) -> set[str]:
 
 
 def assigned(node: ast.AST) -> Iterator[str]:
-    """The globals that a statement binds, or whose item or attribute it sets."""
+    """The globals that a statement binds, or visibly changes."""
     if isinstance(node, DEFINITIONS):
         yield node.name
-    elif isinstance(getattr(node, "ctx", None), ast.Store) and not isinstance(node, (ast.Tuple, ast.List, ast.Starred)):
+    elif (
+        isinstance(getattr(node, "ctx", None), ast.Store)
+        and not isinstance(node, (ast.Tuple, ast.List, ast.Starred))
+        or isinstance(node, ast.Attribute)
+        and node.attr in MUTATORS
+    ):
         yield from root(node)
     elif not isinstance(node, (ast.comprehension, ast.Lambda)):
         for child in ast.iter_child_nodes(node):

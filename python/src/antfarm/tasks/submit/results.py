@@ -34,6 +34,7 @@ class Results:
     def __init__(self, run: Run, local_files: Mapping[str, Entry], directory: Path | None, pickles: bool) -> None:
         self.loads_pickles = pickles and os.environ.get("ANTFARM_REFUSE_PICKLES", "") in ("", "0")
         self.run, self.local_files, self.directory = run, local_files, directory
+        self.classes = run._scope.contents.own_classes
         self.known: dict[str, Any] = {}
         self.downloads: dict[str, list[str]] = defaultdict(list)
         self.downloaded: set[str] = set()
@@ -80,13 +81,16 @@ class Results:
                 raise GraphError(f"{Handle(source)!r} does not exist: {value!r:.200} has no {key!r}") from None
         for mark in source.foreign:
             marks.replace(value, mark.path, refuse_pickles)
-        return hints.restore(decode(value, names.find_local, self.file, self.load), source.hint)
+        return hints.restore(decode(value, self.find, self.file, self.load), source.hint)
+
+    def find(self, name: str) -> Any:
+        return self.classes.get(name) or names.find_local(name)
 
     def load(self, header: dict[str, Any]) -> Any:
         if not self.loads_pickles:
             raise GraphError(f"the result has a pickled {header['@type']!r:.100}, and loading pickles is turned off")
         self.awaits_files |= "@file" in header and bool(self.downloads)
-        return None if "@file" in header and self.downloads else load_pickle(header)
+        return None if "@file" in header and self.downloads else load_pickle(header, self.classes)
 
     def fetch(self, node: str) -> Any:
         client, graph = self.run.client, self.run.id

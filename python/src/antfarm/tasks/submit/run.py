@@ -117,7 +117,9 @@ class Run:
                 if (node, state) == (source.name, "succeeded") and index is not None and index not in done:
                     done.add(index)
                     yield index, results.read(Handle(source.select(index)))
-        counts = self.client.node(self.id, source.name).get("instances")
+        counts = None
+        with suppress(NotFoundError):  # Its list is empty, or was never computed.
+            counts = self.client.node(self.id, source.name).get("instances")
         if not counts or not counts["total"]:
             self.wait(progress=False)
         for index in sorted(set(range(counts["total"] if counts else 0)) - done):

@@ -5,7 +5,7 @@ from __future__ import annotations
 import dataclasses
 import os
 from collections.abc import Callable, Mapping, Sequence
-from contextlib import suppress
+from contextlib import ExitStack, suppress
 from contextvars import Token
 from functools import partial
 from pathlib import Path
@@ -15,8 +15,9 @@ from ..errors import NotFoundError
 from .build.contents import Contents
 from .build.handles import Handle, Source
 from .build.options import PARAM_TYPES, GraphOptions, ResumeOptions, ScheduleOptions, read
-from .build.scope import Scope, active
+from .build.scope import Scope, active, open_graphs
 from .errors import MISSING_GUARD, GraphError
+from .marks import FOREIGN
 from .runtime import attempt
 
 if TYPE_CHECKING:
@@ -34,7 +35,8 @@ class Graph:
     """Inside `with Graph(name):`, a call of a task adds a node and returns the handle of its result.
 
     `files` are patterns of further files that travel beside the source. `dependencies` replaces the script's PEP 723
-    block with a list of requirements or a lock file.
+    block with a list of requirements or a lock file. `env` names the variables of this process that tasks get, or maps
+    names to values.
     """
 
     def __init__(
@@ -43,20 +45,23 @@ class Graph:
         *,
         files: Sequence[str] = (),
         dependencies: Sequence[str] | Path | None = None,
+        env: Sequence[str] | Mapping[str, str | None] = (),
         **options: Unpack[GraphOptions],
     ) -> None:
         self.name = name
-        self._files, self._dependencies = [files] if isinstance(files, str) else files, dependencies
+        self._needs = ([files] if isinstance(files, str) else files, dependencies, env)
         self._scope = Scope(Contents())
         self._fields: dict[str, Any] = self._scope.contents.value(read(options, GraphOptions), "options")
         self._tokens: list[Token[Scope | None]] = []
 
     def __enter__(self) -> Self:
         self._tokens.append(active.set(self._scope))
+        open_graphs.append(self.name)
         return self
 
     def __exit__(self, *exception: object) -> None:
         active.reset(self._tokens.pop())
+        open_graphs.remove(self.name)
 
     @overload
     def param(self, name: str, default: type[T], /) -> T: ...
@@ -73,7 +78,7 @@ class Graph:
             raise GraphError(f"parameter {name} needs a default, or a JSON type, Path or a dataclass; not {default!r}")
         if self._fields.setdefault("params", {}).setdefault(name, declaration) != declaration:
             raise GraphError(f"parameter {name} is already declared with another default")
-        return Handle(Source(self._scope, "$param", name))
+        return Handle(Source(self._scope, "$param", name, foreign=FOREIGN))
 
     def run(
         self,
@@ -84,14 +89,23 @@ class Graph:
         timeout: float | None = None,
         check: bool = True,
         progress: bool | None = None,
+        logs: bool = False,
+        local: bool = False,
         resume: bool = False,
         **options: Unpack[ResumeOptions],
     ) -> Run:
-        """Submits the graph and waits for it, as `submit` and `Run.wait` do. Ctrl-C cancels the run."""
+        """Submits the graph and waits for it, as `submit` and `Run.wait` do. Ctrl-C cancels the run.
+
+        With `local`, the tasks run one at a time in this thread, and a temporary cluster schedules them.
+        """
+        if local:
+            if client or id or resume or options or timeout is not None:
+                raise GraphError("local=True starts a new run on its own cluster, and takes no id, client or timeout")
+            return self._run_here(params).wait(check=check, progress=False)
         run, start = self._starter(params, id, client, resume, options)
         with run.cancel_on_interrupt():
             start()
-            return run.wait(timeout=timeout, check=check, progress=progress)
+            return run.wait(timeout=timeout, check=check, progress=progress, logs=logs)
 
     def submit(
         self,
@@ -118,6 +132,26 @@ class Graph:
         client = self._connect(client)
         earlier = client.graph(id)
         return self._prepare(params, earlier).plan(client, earlier, options)
+
+    def _run_here(self, params: Params) -> Run:
+        self._check()
+        from .submit.in_process import Relay, cluster
+        from .submit.progress import Progress
+
+        with ExitStack() as stack:
+            relay = Relay(stack)
+            submission = self._prepare(params, relay=relay.path)
+            run = submission.new_run(None, cluster())
+            notices = Progress(run.client, is_shown=False)
+
+            def is_over() -> bool:
+                notices.update(report := run.client.graph(run.id))
+                return report.get("finished_at") is not None
+
+            with run.cancel_on_interrupt():
+                submission.submit(run)
+                relay.serve(is_over)
+        return run
 
     def _starter(
         self, params: Params, id: str | None, client: Client | None, resume: bool, options: ResumeOptions
@@ -158,11 +192,15 @@ class Graph:
 
         return client or Client()
 
-    def _prepare(self, params: Params, earlier: views.Graph | None = None) -> Submission:
+    def _prepare(self, params: Params, earlier: views.Graph | None = None, relay: str | None = None) -> Submission:
         self._check()
+        from .submit.bundle import Needs
         from .submit.submission import Submission
 
         header = {"id": self.name, **self._fields}
-        submission = Submission(self._scope, header, params or {}, self._files, self._dependencies)
+        files, dependencies, env = self._needs
+        submission = Submission(
+            self._scope, header, params or {}, Needs(files, [] if relay else dependencies, env, relay)
+        )
         submission.keep_params(earlier.get("params", {}) if earlier else {})
         return submission

@@ -3,37 +3,57 @@
 from __future__ import annotations
 
 import _thread
+import atexit
 import json
 import os
 import signal
 import sys
 import threading
+from collections.abc import Iterator
 from contextlib import suppress
+from pathlib import Path
 from typing import Any, BinaryIO
 
-from .. import names
-from ..build.task import is_declared_idempotent
+from .. import marks, names
+from ..build.task import function_of, is_declared_idempotent
 from ..errors import GraphError, PermanentFailure, StaleFence, TemporaryFailure
-from ..values import TAG
+from ..values import TAG, decode
 from . import attempt
 from .function import Function
+from .output import flush_output, log
 
 MAX_ERROR_CHARACTERS = 500
+EXIT_SECONDS = 2
+# A graph can have a closure for each call, and each can hold large values.
+MAX_CLOSURES = 16
 QUOTED_TAG = f'"{TAG}"'
 
 
 class Worker:
-    """Imports the modules of a bundle's tasks, so that what they start belongs to the worker."""
+    """Calls the tasks of one bundle."""
 
     def __init__(self, bundle: str, manifest: dict[str, Any]) -> None:
-        self.bundle = bundle
+        self.bundle, self.manifest = bundle, manifest
         self.modules = set(manifest["modules"])
         self.made_idempotent = set(manifest["made_idempotent"])
-        self.functions: dict[str, Function] = {}
+        self.calls: dict[str, dict[str, Any]] = manifest["calls"]
+        self.pickles: list[Any] = manifest["pickles"]
+        self.hints: dict[int, Any] = {}
+        self.functions: dict[tuple[str, int | None], Function] = {}
         self.import_errors: dict[str, BaseException] = {}
         self.variables: dict[str, str] = {}
-        self.has_unfinished_work = False
+        self.has_unfinished_work = self.has_classes = False
+        self.pid = os.getpid()
+        self.own_threads: set[threading.Thread] = set()
+        self.had_children = False
+
+    def start(self) -> None:
+        """Imports the modules of the tasks, so that what they start belongs to the worker."""
+        manifest = self.manifest
         attempt.in_worker = attempt.is_importing = True
+        attempt.secrets = [value for name in manifest["secrets"] if (value := os.environb.get(name.encode()))]
+        os.environ.update(manifest["env"])
+        sys.argv[1:] = manifest["argv"]
         for module in manifest["preload"]:
             try:
                 __import__(module)
@@ -42,12 +62,12 @@ class Worker:
         attempt.is_importing = False
         if logging := sys.modules.get("logging"):
             logging.basicConfig(level=logging.INFO)
-        self.pid = os.getpid()
         self.own_threads = set(threading.enumerate())
         self.had_children = has_children()
 
     def serve(self, requests: BinaryIO, replies: BinaryIO) -> None:
         """Returns when the keeper closes `requests`. Exit handlers do not run while an attempt's work is half done."""
+        self.start()
         try:
             self.exchange(requests, replies)
         finally:
@@ -78,28 +98,58 @@ class Worker:
 
     def answer(self, request: dict[str, Any], has_tags: bool) -> dict[str, Any]:
         reply = {"id": request["id"]}
-        function = None
+        name = None
         try:
             self.enter(request["dir"], request["env"])
-            name, args, *kwargs = request["args"]
-            if name not in self.functions:
-                self.functions[name] = Function(name, self.bundle, self.find)
-            function = self.functions[name]
-            reply["result"] = function.call(args, kwargs[0] if kwargs else {}, request["dir"], has_tags)
+            if "classes" in self.manifest and not self.has_classes:
+                names.bundled_classes.update(self.load(self.manifest["classes"]))
+                self.has_classes = True
+            target, args, *kwargs = request["args"]
+            call = self.call_of(self.variables.get("ANTFARM_NODE", "")) if self.calls else {}
+            function, name = self.function(target, call.get("function")), target.removesuffix("+")
+            found = tuple(self.marks(call["marks"])) if "marks" in call else ()
+            reply["result"] = function.call([args, kwargs[0] if kwargs else {}], found, request["dir"], has_tags)
         except BaseException as error:
             if os.getpid() != self.pid:
                 raise
             reply |= self.report(error)
-            if function and (
-                function.name in self.made_idempotent or is_declared_idempotent(names.find(function.name))
-            ):
+            if name and (name in self.made_idempotent or is_declared_idempotent(names.find(name))):
                 reply["retire"] = True  # A 0.2.0 forager would keep this worker, with any open transaction.
         if os.getpid() != self.pid:  # The task forked, and its child returned too.
             sys.exit()
         if leftover := self.leftover():
             log(f"antfarm: the task left {leftover} behind, so its worker is replaced\n")
             reply["retire"] = True
+            if "error" not in reply:
+                run_exit_handlers()
         return reply
+
+    def call_of(self, node: str) -> dict[str, Any]:
+        """The manifest's entry for a node, whose name has an index after that of each mapped sub-graph."""
+        return self.calls.get(".".join(part for part in node.split(".") if not part.isdigit()), {})
+
+    def function(self, target: str, pickle: int | None) -> Function:
+        """`target` is `module:name`. A trailing `+` means that the node keeps the files that it returns."""
+        if (target, pickle) not in self.functions:
+            name = target.removesuffix("+")
+            found = function_of(self.find(name)) if pickle is None else self.load(pickle)
+            if found is None:
+                raise GraphError(f"importing its module does not define {name}")
+            for key in [key for key in self.functions if key[1] is not None][:-MAX_CLOSURES]:
+                del self.functions[key]
+            self.functions[target, pickle] = Function(found, target != name, self.bundle, self.find)
+        return self.functions[target, pickle]
+
+    def marks(self, listed: list[Any]) -> Iterator[marks.Mark]:
+        for path, pickle in listed:
+            if pickle is not None and pickle not in self.hints:
+                self.hints[pickle] = Any
+                with suppress(Exception):  # The annotation names a package that this forager lacks.
+                    self.hints[pickle] = self.load(pickle)
+            yield marks.Mark(path, self.hints.get(pickle))
+
+    def load(self, pickle: int) -> Any:
+        return decode(self.pickles[pickle], self.find, lambda it: Path(self.bundle, "data", it["id"], it["name"]))
 
     def enter(self, directory: str, variables: dict[str, str]) -> None:
         os.chdir(directory)
@@ -117,7 +167,7 @@ class Worker:
             raise self.import_errors[module]
         if module in self.modules:
             __import__(module)
-        return names.find(name)
+        return names.bundled_classes.get(name) or names.find(name)
 
     def report(self, error: BaseException) -> dict[str, Any]:
         """Logs the traceback without this runtime's frames, and returns the fields of the reply."""
@@ -153,15 +203,15 @@ def has_children() -> bool:
     return True
 
 
-def log(text: str) -> None:
-    flush_output()
-    with suppress(OSError), open(2, "wb", closefd=False) as stream:
-        stream.write(text.encode(errors="backslashreplace"))
+def run_exit_handlers() -> None:
+    """Lets libraries stop their process pools and remove their shared memory, before the worker is killed."""
 
+    def run() -> None:
+        for handler in reversed(getattr(threading, "_threading_atexits", ())):
+            handler()
+        atexit._run_exitfuncs()
 
-def flush_output() -> None:
-    for stream in (sys.stdout, sys.stderr):
-        try:
-            stream.flush()
-        except (AttributeError, OSError, ValueError):  # A task closed or replaced it.
-            continue
+    # A handler may wait for a process that never ends.
+    thread = threading.Thread(target=run, daemon=True)
+    thread.start()
+    thread.join(EXIT_SECONDS)

@@ -3,7 +3,7 @@
 from pathlib import Path
 from typing import Any
 
-import numpy as np  # type: ignore[import-not-found]
+import numpy as np
 
 Array = Any
 

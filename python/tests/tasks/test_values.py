@@ -48,6 +48,19 @@ def test_no_object_loses_state_and_a_dataclass_keeps_its_fields_readable():
     assert (derived.twice, tagged.note, tagged, x) == ({4}, "kept", {"a": 1}, [2, 1, 3])
 
 
+def test_a_mapping_that_tracks_its_items_is_left_intact():
+    class Tracked(dict):
+        def clear(self):
+            super().clear()
+            self.order.clear()
+
+    tracked = Tracked(a=1)
+    tracked.order = ["a"]
+    with Graph("tracked") as graph:
+        found = same(tracked)
+    assert graph.run().result(found).order == tracked.order == ["a"]
+
+
 def test_an_attribute_that_cannot_be_pickled_is_left_out_with_a_warning():
     derived = Derived(2)
     derived.twice = threading.Lock()

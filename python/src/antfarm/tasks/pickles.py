@@ -51,10 +51,11 @@ class Pickled(BasePickler):  # type: ignore[misc]  # cloudpickle has no annotati
 
     def __init__(self, value: Any, classes: dict[str, type] | None = None, *, defines_all: bool = False) -> None:
         stream = io.BytesIO()
-        super().__init__(stream, protocol=5, buffer_callback=self.stays_in_stream)
+        self.parts: list[memoryview] = []
+        # A method as the callback would form a cycle, which keeps large values until the next garbage collection.
+        super().__init__(stream, protocol=5, buffer_callback=partial(stays_in_stream, self.parts))
         self.kind, self.classes, self.defines_all = type(value), classes, defines_all
         self.variables: set[str] = set()
-        self.parts: list[memoryview] = []
         self.modules: set[str] = set()
         self.definitions: set[tuple[str, str]] = set()
         self.has_code = False
@@ -64,14 +65,8 @@ class Pickled(BasePickler):  # type: ignore[misc]  # cloudpickle has no annotati
             raise
         except Exception as error:
             raise UnsupportedValue(f"it has the type {self.kind.__qualname__}, and pickle says: {error}") from error
-        self.parts.insert(0, stream.getbuffer())
+        self.parts.insert(0, memoryview(stream.getvalue()))
         self.size = sum(map(len, self.chunks()))
-
-    def stays_in_stream(self, buffer: pickle.PickleBuffer) -> bool:
-        if buffer.raw().nbytes < MIN_BUFFER_BYTES:
-            return True
-        self.parts.append(buffer.raw())
-        return False
 
     def reducer_override(self, value: Any) -> Any:
         if isinstance(value, Deferred):
@@ -131,6 +126,13 @@ class Pickled(BasePickler):  # type: ignore[misc]  # cloudpickle has no annotati
                 f"the {self.kind.__qualname__} contains a secret, which cannot be masked in a pickle"
             )
         return self.header() | {"@data": base64.b64encode(data).decode()}
+
+
+def stays_in_stream(parts: list[memoryview], buffer: pickle.PickleBuffer) -> bool:
+    if buffer.raw().nbytes < MIN_BUFFER_BYTES:
+        return True
+    parts.append(buffer.raw())
+    return False
 
 
 class OrderedSet:

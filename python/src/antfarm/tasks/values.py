@@ -112,7 +112,11 @@ class Encoder:
         return plain
 
     def mapping_with_attributes(self, value: dict[Any, Any], depth: int) -> Any:
-        if not all(type(key) is str and is_text(key) and key[:1] not in "@$" and "{{" not in key for key in value):
+        """Its items stay readable, unless the class may keep its attributes in step with them."""
+        own_classes = [kind for kind in type(value).__mro__ if kind.__module__ not in ("builtins", "collections")]
+        has_hooks = any(name in vars(kind) for kind in own_classes for name in ("__copy__", "__setitem__", "clear"))
+        is_plain = all(type(key) is str and is_text(key) and key[:1] not in "@$" and "{{" not in key for key in value)
+        if has_hooks or not is_plain:
             return self.other(value)
         empty = copy.copy(value)
         empty.clear()

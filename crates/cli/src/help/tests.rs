@@ -39,7 +39,8 @@ fn section<'t>(text: &'t str, title: &str) -> Vec<&'t str> {
 /// The parse error of an invocation, if any. Supplies the fence that a forager would set in the environment.
 fn parse_error(call: &[String]) -> Option<String> {
     let mut given = call.to_vec();
-    if given.get(1).is_some_and(|command| command == "fence") && !call.iter().any(|word| word == "--init") {
+    let takes_fence_from_environment = !call.iter().any(|word| word == "--init" || word == "--fence");
+    if given.get(1).is_some_and(|command| command == "fence") && takes_fence_from_environment {
         given.splice(2..2, ["--fence".to_owned(), "1".to_owned()]);
     }
     match Cli::command().try_get_matches_from(given) {

@@ -9,6 +9,7 @@ from dataclasses import make_dataclass
 from datetime import datetime
 from http import HTTPStatus
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 from steps import Point, add, add_twice, attempt, count, later, pair, same, show, today
@@ -135,6 +136,26 @@ def test_a_handle_can_be_a_key_but_looking_it_up_among_values_warns():
         inputs = {add(number): number for number in range(2)}
         assert [inputs[handle] for handle in inputs] == [0, 1]
         for lookup in (lambda: same("de") in {"de", "fr"}, lambda: {"de": 19}.get(same("de"))):
+            with pytest.warns(GraphWarning, match="look it up in a task"):
+                lookup()
+
+
+@pytest.mark.filterwarnings("error")
+def test_looking_a_handle_up_among_handles_gives_no_warning():
+    with Graph("g"):
+        first, second, third = (same(number) for number in range(3))
+        seen, known = set(), SimpleNamespace(names=dict(zip([first, second], "ab")), rates={"de": 19})
+        found = [first in seen, seen.add(first), first in seen, third not in seen, third in {first, second}]
+        found += [known.names[second], known.names.get(same(3)), len(frozenset([same(4), same(5)]))]
+        assert found == [False, None, True, True, False, "b", None, 2]
+        mixed = {same(6), "de"}
+        lookups = [
+            lambda: same("de") in mixed,
+            lambda: same("de") in set(known.rates),
+            lambda: known.rates.get(same("de"), known.names),
+            lambda: dict(known.rates).get(same("de")),
+        ]
+        for lookup in lookups:
             with pytest.warns(GraphWarning, match="look it up in a task"):
                 lookup()
 

@@ -4,16 +4,20 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Callable, Iterator
+from itertools import islice
 from opcode import opname
 from typing import TYPE_CHECKING, Any, NamedTuple, NoReturn
 
 from .. import hints, marks
 from ..errors import GraphError
+from .lookups import searched_keys
 
 if TYPE_CHECKING:
     from .scope import Scope
 
 INSERTIONS = ("BUILD_MAP", "BUILD_SET", "MAP_ADD", "SET_ADD", "STORE_SUBSCR")
+# Checking all keys at each lookup would make filling a set quadratic.
+MAX_CHECKED_KEYS = 200
 
 
 class Producer(NamedTuple):
@@ -134,9 +138,10 @@ class Handle(Deferred):
 
         self._is_key |= instruction_of_caller()[0] in INSERTIONS
         if not self._is_key and (scope := active.get()):
-            scope.contents.warn_once(
-                f"{self!r} has no value until the graph runs, so a set or dict cannot contain it; look it up in a task"
-            )
+            keys = searched_keys(sys._getframe(1))
+            if keys is None or not all(isinstance(key, Handle) for key in islice(keys, MAX_CHECKED_KEYS)):
+                problem = "has no value until the graph runs, so a set or dict cannot contain it"
+                scope.contents.warn_once(f"{self!r} {problem}; look it up in a task")
         return id(self) >> 4
 
     def __repr__(self) -> str:

@@ -17,6 +17,7 @@ from ...client._events import batches
 from ...errors import AntfarmError, GoneError, printable
 
 LISTED_STATES: tuple[views.InstanceState, ...] = ("running", "failed", "succeeded")
+FINAL_STATES: tuple[views.InstanceState, ...] = ("succeeded", "failed", "expired", "skipped", "cancelled")
 # Each log takes a request, so a large map would otherwise delay the end of `run()`.
 MAX_LOGS = 2000
 
@@ -34,14 +35,16 @@ class Change(NamedTuple):
         return self.node if self.item is None else f"{self.node}[{self.item}]"
 
 
-def changes(client: Client, graph: str, deadline: float = math.inf) -> Generator[list[Change], None, None]:
+def changes(
+    client: Client, graph: str, deadline: float = math.inf, states: Iterable[views.InstanceState] = LISTED_STATES
+) -> Generator[list[Change], None, None]:
     """Yields the current states, and then the changes about once a second, until the run ends or the deadline passes.
 
-    After a gap in the events, it starts again with the current states.
+    Of the current states, it lists only `states`. After a gap in the events, it starts again with them.
     """
     while True:
         report, index = client._read_graph(graph, deadline)
-        listed = (node for state in LISTED_STATES for node in client.nodes(graph, state=state))
+        listed = (node for state in states for node in client.nodes(graph, state=state))
         yield [Change(node["node"], node.get("index"), node["state"], node.get("fence")) for node in listed]
         if report.get("finished_at"):
             return

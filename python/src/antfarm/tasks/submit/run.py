@@ -20,7 +20,8 @@ from ..build.node import handles_in
 from ..build.scope import Scope
 from ..errors import GraphError, GraphWarning, RunFailed, warn_caller
 from ..runtime.output import WARNING
-from .follow import Logs, changes
+from .causes import cause_of
+from .follow import FINAL_STATES, Logs, changes
 from .progress import Progress
 from .results import Results
 
@@ -71,18 +72,19 @@ class Run:
         """Waits for the end, and returns the value of a handle, or of each one in a list, tuple, dict or dataclass.
 
         A missing result is None if the run succeeded, and otherwise raises RunFailed. Files are downloaded below `to`,
-        or into a temporary directory that lasts until this process exits. With `early`, it waits only for these results.
+        or into a temporary directory that lasts until this process exits.
+
+        With `early`, it waits only until these nodes have ended. One that a condition has skipped, or that is optional
+        and has failed, then gives None whatever becomes of the run.
 
         Loading a pickled result can run any code here. With `pickles=False`, such a result raises GraphError instead.
         """
         handles, results = self._own_handles(handle), self._results(to, pickles)
         if early:
-            for _ in self._succeeded([one._source.target for one in handles], results):
-                pass
-            return cast(T, results.read(handle))
-        instances = self._final_report(None, False)["nodes"]["total"]
-        results.prepare(len(handles), instances)
-        return cast(T, results.read(handle))
+            self._wait_for_nodes({one._source.target for one in handles}, results)
+        else:
+            results.prepare(len(handles), self._final_report(None, False)["nodes"]["total"])
+        return cast(T, self._read(handle, results))
 
     def as_completed(
         self, handles: Iterable[T], *, to: str | os.PathLike[str] | None = None, pickles: bool = True
@@ -108,7 +110,7 @@ class Run:
         for target in self._succeeded(list(positions), results):
             yield from ((position, results.read(handles[position])) for position in positions.pop(target))
         for position in sorted(position for rest in positions.values() for position in rest):
-            yield position, results.read(handles[position])
+            yield position, self._read(handles[position], results)
 
     def _completed_items(self, whole: Handle, results: Results) -> Iterator[tuple[int, Any]]:
         source, done = whole._source._replace(instances=0), set()
@@ -121,9 +123,9 @@ class Run:
         with suppress(NotFoundError):  # Its list is empty, or was never computed.
             counts = self.client.node(self.id, source.name).get("instances")
         if not counts or not counts["total"]:
-            self.wait(progress=False)
+            self._read(whole, results)
         for index in sorted(set(range(counts["total"] if counts else 0)) - done):
-            yield index, results.read(Handle(source.select(index)))
+            yield index, self._read(Handle(source.select(index)), results)
 
     def _succeeded(self, targets: Sequence[str], results: Results) -> Iterator[str]:
         """Yields nodes and instances as they get their results, until all have or the run ends."""
@@ -138,6 +140,41 @@ class Run:
                     if target in results.known:
                         pending.remove(target)
                         yield target
+
+    def _wait_for_nodes(self, pending: set[str], results: Results) -> None:
+        """Waits until each node or instance has ended, or the run has. Raises RunFailed for the first that failed."""
+        with closing(changes(self.client, self.id, states=FINAL_STATES)) as stream:
+            while pending and (batch := next(stream, None)) is not None:
+                names = (name for it in batch if it.state in FINAL_STATES for name in (it.instance, it.node))
+                pending -= {name for name in dict.fromkeys(names) if name in pending and self._has_ended(name, results)}
+
+    def _has_ended(self, target: str, results: Results) -> bool:
+        try:
+            results.known[target] = self.client.result(self.id, target)
+            return True
+        except InvalidError:  # The list is too large for one response.
+            if self.client.node(self.id, target)["state"] == "succeeded":
+                return True
+        except ConflictError:
+            pass
+        if (cause := cause_of(self.client, self.id, target)) is None:
+            return False
+        if cause.failure:
+            raise self._failure(self.client.graph(self.id), cause.failure)
+        results.known[target] = None
+        return True
+
+    def _read(self, value: object, results: Results) -> Any:
+        """If the run has failed, the error is about the failure that these results depend on."""
+        try:
+            return results.read(value)
+        except RunFailed as error:
+            first_failure = error
+        for target in dict.fromkeys(one._source.target for one in handles_in(value)):
+            cause = None if target in results.known else cause_of(self.client, self.id, target)
+            if cause and cause.failure:
+                raise self._failure(self.client.graph(self.id), cause.failure)
+        raise first_failure
 
     def _results(self, to: str | os.PathLike[str] | None, pickles: bool) -> Results:
         return Results(self, self._local_files, None if to is None else Path(to), pickles)
@@ -224,11 +261,12 @@ class Run:
                         warn_caller(line.partition(WARNING)[2][:MAX_LINE_CHARACTERS])
         self._has_checked_logs = True
 
-    def _failure(self, report: views.Graph) -> RunFailed:
-        troubles = report.get("troubles", [])
-        if not troubles or report["state"] == "cancelled":
+    def _failure(self, report: views.Graph, first: views.TroubleView | None = None) -> RunFailed:
+        troubles = sorted(report.get("troubles", []), key=lambda trouble: trouble["state"] != "failed")
+        if first is None and (not troubles or report["state"] == "cancelled"):
             return RunFailed(f"{self.id} ended as {report['state']}", self)
-        first, *others = sorted(troubles, key=lambda trouble: trouble["state"] != "failed")
+        first = first or troubles[0]
+        others = [trouble for trouble in troubles if trouble["id"] != first["id"]]
         details = first.get("reason") or ""
         cause = first.get("cause") or details.partition("\n")[0]  # Queens before 0.3.0 send no cause.
         # The reason has only a shortened end of the log, and serves if the log is out of reach.

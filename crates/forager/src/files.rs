@@ -34,6 +34,7 @@ use crate::error::StartError;
 use crate::process::ProcessMark;
 use archives::{Archives, MAX_ARCHIVES};
 use bundles::Bundles;
+pub(crate) use directories::adopt as adopt_directory;
 use directories::{Directories, Survivor};
 pub(crate) use download::DownloadFailure;
 use download::Target;
@@ -154,8 +155,20 @@ impl Files {
         let directory =
             (!is_persistent || files.needs_directory()).then(|| self.directories.reserve(attempt, survivor));
         let access = if task.options.launch.read_only_inputs { Access::ReadOnly } else { Access::Writable };
-        let target = Target { directory, archive, access };
+        let target = Target { directory, archive, access, has_attachments: task.options.launch.attachments };
         (!is_ready).then(|| download::start(Arc::clone(&self.context), attempt, files, task.graph_id.clone(), target))
+    }
+
+    /// Where the keeper must leave an attempt's attachments; `None` if this forager could not store them.
+    pub(crate) fn place_for_attachments(&self, attempt: &AttemptRef) -> Option<PathBuf> {
+        self.context.store.may_be_verified().then(|| self.directories.path(attempt))
+    }
+
+    /// Takes over the directory that the keeper has moved to that place, unless the attempt had its own.
+    pub(crate) fn adopt(&mut self, attempt: AttemptRef, worker: Option<ProcessMark>) {
+        if self.directories.in_use(&attempt).is_none() {
+            self.directories.reserve(attempt, worker.map_or(Survivor::Unknown, Survivor::Worker));
+        }
     }
 
     /// Records the size of the attempt's inputs that were not copied.

@@ -103,6 +103,8 @@ pub struct SubGraph {
     /// Whether its document has a field or a value of feature level 4, at any depth. An empty list counts, because an
     /// older leader could not compile it.
     pub needs_level_4: bool,
+    /// Whether its document has `attachments`, at any depth and with any value.
+    pub may_attach: bool,
 }
 
 impl SubGraph {
@@ -217,6 +219,12 @@ impl NodeDefinition {
     /// Whether the node has `keep_on_failure`.
     pub fn keeps_files(&self) -> bool {
         self.options.as_ref().is_some_and(|options| options.launch.keeps_files())
+    }
+
+    /// Whether the node, or a node of its sub-graph, may attach files to its result.
+    pub fn may_attach(&self) -> bool {
+        self.options.as_ref().is_some_and(|options| options.launch.attachments)
+            || self.sub_graph().is_some_and(|graph| graph.may_attach)
     }
 
     /// The node's `graph`.

@@ -4,6 +4,7 @@
 //! these types, or into a list of [`Fault`]s that locates every error by its path.
 
 mod archive;
+mod attachments;
 #[doc(hidden)]
 pub mod base_url;
 mod cause;
@@ -49,6 +50,8 @@ mod warnings;
 pub use antfarm_condition as condition;
 #[doc(hidden)]
 pub use archive::{BatchId, Series};
+#[doc(hidden)]
+pub use attachments::{Attacher, attachments_in, without_attachers};
 pub use cause::{MAX_CAUSE_CHARS, error_line, failure_cause};
 pub use compat::{Graph, Node, Workflow};
 pub use control::{Constraints, Control, ForEach, Placeholder, Variable, When};

@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use antfarm_model::{Fence, GraphNo, Name, NodeNo};
+use antfarm_model::{Attacher, Fence, GraphNo, Name, NodeNo};
 use serde::{Deserialize, Serialize};
 
 /// Identifies an attempt. Two ids match only if all fields are equal.
@@ -19,6 +19,12 @@ pub struct AttemptRef {
 }
 
 impl AttemptRef {
+    /// The attempt as the names of its attachments have it.
+    #[doc(hidden)]
+    pub const fn attacher(self) -> Attacher {
+        Attacher { node: self.node, index: self.index, fence: self.fence }
+    }
+
     /// The default idempotency key, `graph@submission-index/node[/index]`.
     pub(crate) fn idempotency_key(self, graph_id: &Name, node_id: &Name, is_array: bool) -> String {
         let Self { graph, index, .. } = self;

@@ -61,6 +61,11 @@ export function Summary({ graph }: { graph: Schemas["Graph"] }): JSX.Element {
         <p class="muted">In total, {count(tolerated)} failures are tolerated.</p>
       )}
       {masked_results && <Masked of={masked_results} />}
+      {graph.worker_warnings?.map(({ path, message }) => (
+        <p class="callout warn" key={message}>
+          <a href={nodeLink(path)}>{path}</a> warns: {message}
+        </p>
+      ))}
     </section>
   );
 }

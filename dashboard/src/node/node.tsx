@@ -199,6 +199,7 @@ function Instance({ graph, node, everyMs }: { graph: Graph; node: Node; everyMs:
           {shown.details?.moved_input_bytes != null && (
             <p class="muted">The attempt got {bytes(shown.details.moved_input_bytes)} of inputs without a copy.</p>
           )}
+          {shown.details?.warning && <p class="callout warn">The attempt warns: {shown.details.warning}</p>}
           {shown.details?.keep_error && <p class="muted">The attempt kept no files: {shown.details.keep_error}</p>}
           <h3>Log of attempt {older + attempts.indexOf(shown) + 1}</h3>
           <Log key={shown.fence} path={{ ...params.path, fence: shown.fence }} fallback={shown.message} />

@@ -8,12 +8,12 @@ from antfarm import task
 
 
 @task(effects="pure")
-def ones(count: int) -> np.ndarray:
+def ones(count: int) -> np.ndarray:  # The annotation changes nothing about how it travels.
     return np.ones(count)
 
 
 @task(effects="pure")
-def chunks(count: int) -> list[np.ndarray]:
+def chunks(count):
     return [np.full(20_000, number) for number in range(count)]
 
 
@@ -24,7 +24,7 @@ def doubled_sum(array):
     owner = array
     while (base := getattr(owner, "base", getattr(owner, "obj", None))) is not None:
         owner = base
-    return [array.sum(), isinstance(owner, mmap.mmap)]
+    return [int(array.sum()), isinstance(owner, mmap.mmap)]
 
 
 @task(effects="pure")

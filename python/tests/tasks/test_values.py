@@ -80,14 +80,33 @@ def test_a_conversion_follows_the_annotation_of_either_side():
     assert repr(graph.run().result([*found, first, second])) == repr(expected)
 
 
+def test_a_converted_result_warns_once_unless_it_is_unpacked_or_its_reader_has_an_annotation():
+    def two(inner):
+        return 1, tuple(inner) or 2
+
+    def annotated(value: tuple[int, int]):
+        return repr(value)
+
+    def run(use, inner=()):
+        with Graph("conversions") as graph:
+            found = [use(task(two)(list(inner))) for _ in range(3)]
+        return graph.run().result(found)[0]
+
+    assert [run(task(annotated)), run(lambda pair: same(pair[1]))] == ["(1, 2)", 2]
+    for use, inner in [(same, ()), (lambda pair: [same(pair), task(annotated)(pair)], ()), (lambda pair: pair[1], [3])]:
+        with pytest.warns(GraphWarning, match=r"two\(\): result has a tuple, which arrives as a plain list") as found:
+            run(use, inner)
+        assert len(found) == 1
+
+
 def test_conditions_read_numpy_scalars_and_fail_on_a_pickle():
     with Graph("conditions", on_failure="continue") as graph:
-        total = arrays.doubled_sum(np.arange(3))[0]
+        total = arrays.smallest(np.arange(6, 9))
         taken = [same.options(if_=total == number)(1) for number in (6, 7)]
         same.options(name="empty", if_=same(set()), optional=True)(1)
     run = graph.run()
     assert run.result(taken) == [1, None]
-    assert "a condition cannot read a pickled value" in run.client.node(run.id, "empty")["reason"]
+    assert "a condition cannot read a pickled or large value" in run.client.node(run.id, "empty")["reason"]
 
 
 def test_large_values_go_through_the_store_or_the_bundle_and_arrays_are_mapped():

@@ -36,7 +36,7 @@ def test_failures_are_replies_and_the_worker_goes_on(bundle, capfd):
         assert "misbehave(): result['lock'][0] cannot travel" in call("steps:misbehave", "lock")["error"]
         assert "'made' is inside a pickled object" in call("steps:misbehave", "hidden path")["error"]
         assert "set returns_files=True" in call("steps:misbehave", "large pickle")["error"]
-        assert "return annotation" in call("steps:misbehave", "path")["error"]
+        assert "it is a file, which needs an object store" in call("steps:misbehave", "path")["error"]
         assert "Client is not available" in call("steps:misbehave", "client")["error"]
         assert "does not define steps:hidden" in call("steps:hidden")["error"]
         assert "cannot find the dataclass" in call("steps:same", {"@py": "steps:add"})["error"]
@@ -51,9 +51,10 @@ def test_async_tasks_share_one_event_loop_but_leave_nothing_running_in_it(bundle
         assert [call("steps:uses_first_loop") for _ in range(2)] == [{"result": [True, 0]}] * 2
 
 
-def test_an_unannotated_conversion_of_a_result_is_logged_once(bundle, capfd):
+def test_an_unannotated_conversion_of_a_result_is_reported_once(bundle, capfd):
     with worker(bundle) as call:
-        assert [call("steps:misbehave", "tuple") for _ in range(2)] == [{"result": [1]}] * 2
+        assert "result has a tuple" in call("steps:misbehave", "tuple")["warning"]
+        assert call("steps:misbehave", "tuple") == {"result": [1]}
         call("steps:pair", 1)
     assert capfd.readouterr().err.count("result has a") == 1
 

@@ -67,6 +67,9 @@ pub struct AttemptDetails {
     /// The size of the inputs that the forager moved from its cache without a copy; omitted if it is 0.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub moved_input_bytes: Option<u64>,
+    /// The warning in a worker's reply.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub warning: Option<String>,
 }
 
 impl Attempt {

@@ -62,6 +62,10 @@ pub struct Graph {
     /// The instances in whose results a secret was masked; omitted if there are none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub masked_results: Option<MaskedResults>,
+    /// The first distinct warnings in the replies of workers, each with its instance as the path. Only in the response to
+    /// a read of a finished graph.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub worker_warnings: Vec<WarningView>,
     /// The digest of the bundle with the graph's `files`; omitted if it has none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub bundle: Option<String>,

@@ -93,7 +93,17 @@ pub(crate) fn problem_lines(graph @ Graph { flow, .. }: &Graph) -> String {
         .then(|| format!("  and {more} more; `antfarm graph show {} --state failed` lists failures\n", graph.id));
     let tolerated = flow.tolerated_failures.iter().map(|one| trouble(one, " (optional, tolerated)"));
     let masked = graph.masked_results.as_ref().map(masking);
-    graph.troubles.iter().map(|one| trouble(one, "")).chain(tolerated).chain(more).chain(masked).collect()
+    let warnings =
+        graph.worker_warnings.iter().map(|it| format!("  {} warns: {}\n", it.path, escape::line(&it.message)));
+    graph
+        .troubles
+        .iter()
+        .map(|one| trouble(one, ""))
+        .chain(tolerated)
+        .chain(more)
+        .chain(masked)
+        .chain(warnings)
+        .collect()
 }
 
 /// The seconds from a graph's submission to its end, by the cluster's clock.

@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use antfarm_model::{FilePattern, Name};
+use antfarm_model::{FilePattern, GraphNo, Name};
 use serde::{Deserialize, Serialize};
 
 /// What a persistent attempt adds to its `Start`, whose command and environment are those of the worker.
@@ -19,6 +19,10 @@ pub(crate) struct WorkerCall {
     pub(crate) kills_on_failure: bool,
     /// The files that a success must leave in `dir`.
     pub(crate) outputs: Vec<FilePattern>,
+    /// Set if the worker may attach files: the private directory that must have them when the end is reported.
+    pub(crate) attach_in: Option<PathBuf>,
+    /// The only graph whose attempts the worker may serve, if the node has `fresh_workers`.
+    pub(crate) only_for: Option<GraphNo>,
 }
 
 /// The bundle that a new worker receives.

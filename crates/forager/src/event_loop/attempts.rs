@@ -248,8 +248,9 @@ impl Attempts {
             tracing::debug!(%attempt, epoch = assign.epoch.0, may_overlap, "attempt started");
             self.count_call(&assign);
             let allocation = self.allocations.find(&attempt).cloned().map(Box::new);
-            let job =
-                Job { assign, mark, directory, bundle: self.files.worker_bundle(&attempt), allocation, slot_wait };
+            let attach_in = assign.task.options.attach_in.and_then(|_| self.files.place_for_attachments(&attempt));
+            let bundle = self.files.worker_bundle(&attempt);
+            let job = Job { assign, mark, directory, attach_in, bundle, allocation, slot_wait };
             self.table.launched(&attempt, self.runner.start(tool, job));
             self.accepted.extend((!awaits_start).then_some(attempt));
         }
@@ -350,12 +351,16 @@ impl Attempts {
             return Ok(());
         }
         self.accepted.extend(std::mem::take(&mut running.awaits_start).then_some(attempt));
+        let effects = running.effects;
+        if let End::Finished(outcome) | End::Stopped { own: Some(outcome), .. } = &end {
+            self.take_attachments(attempt, outcome, cluster)?;
+        }
         let ending = match end {
             End::Finished(outcome) => outcome,
             End::NoSlot => return self.return_from_keeper(attempt, cluster),
             // If a stopped irrevocable attempt still exited with a status, report that outcome: whether the effect took
             // place matters more than why the attempt was stopped.
-            End::Stopped { own: Some(outcome), .. } if running.effects == EffectClass::Irrevocable => outcome,
+            End::Stopped { own: Some(outcome), .. } if effects == EffectClass::Irrevocable => outcome,
             End::Stopped { cause: StopCause::Cancelled, .. } => Ending::Cancelled { started: true },
             End::Stopped { cause: StopCause::Interrupted, .. } => Ending::Interrupted,
         };
@@ -366,7 +371,7 @@ impl Attempts {
         if report.ending.is_masked() {
             tracing::warn!(%attempt, "masking replaced a secret in a result");
         }
-        if running.outputs.is_some() && report.ending.is_success() {
+        if self.table.find(&attempt).is_some_and(|running| running.outputs.is_some()) && report.ending.is_success() {
             self.program_succeeded(report)
         } else {
             self.keep_files_or_close(report, cluster)

@@ -66,7 +66,7 @@ pub(super) struct Running {
     /// reported start, which therefore must not precede the real one.
     pub(super) awaits_start: bool,
     class: CostClass,
-    process: Option<ProcessMark>,
+    pub(super) process: Option<ProcessMark>,
     run: Option<Run>,
     is_stopping: bool,
     /// Whether the forager has ignored a restored cluster's cancellation of this irrevocable attempt. The flag ensures

@@ -20,6 +20,8 @@ pub(crate) struct Job {
     pub(crate) mark: u64,
     /// The absolute path of the attempt's private directory, if it has files.
     pub(crate) directory: Option<PathBuf>,
+    /// The path that its private directory has or would have, if it may attach files.
+    pub(crate) attach_in: Option<PathBuf>,
     /// The graph's bundle, if the attempt runs in a worker.
     pub(crate) bundle: Option<WorkerBundle>,
     /// The attempt's resources, if it has a request.

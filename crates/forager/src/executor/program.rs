@@ -84,8 +84,9 @@ pub(crate) fn prepare(program: &Program, job: &Job, result_bytes: usize) -> Resu
     }
     if is_persistent {
         // Files enter the cache only after a look at what the worker still holds, which needs its pid.
+        let launch = &task.options.launch;
         start.reports_start |=
-            job.directory.is_some() && (task.options.cache_outputs || task.options.launch.read_only_inputs);
+            job.directory.is_some() && (task.options.cache_outputs || launch.read_only_inputs || launch.attachments);
         start.cwd.take_if(|_| job.bundle.is_some());
         start.worker = Some(Box::new(WorkerCall {
             tool: matches!(program, Program::Configured { .. }).then(|| task.tool.clone()),
@@ -95,6 +96,8 @@ pub(crate) fn prepare(program: &Program, job: &Job, result_bytes: usize) -> Resu
             // The next attempt could complete what a failed one left half done, such as an open transaction.
             kills_on_failure: task.effects != EffectClass::Pure,
             outputs: task.options.files.as_ref().map(|files| files.outputs.clone()).unwrap_or_default(),
+            attach_in: job.attach_in.clone(),
+            only_for: launch.fresh_workers.then_some(assign.attempt.graph),
         }));
     } else if let Some(directory) = &job.directory {
         start.environment.extend(directory.to_str().map(|path| ("PWD".to_owned(), path.to_owned())));

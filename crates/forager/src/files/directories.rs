@@ -131,17 +131,28 @@ impl Directory {
 
 /// Creates an empty private directory, replacing an earlier one. Only the forager's user may enter its parent.
 pub(super) fn create(path: &Path) -> io::Result<()> {
-    if let Some(parent) = path.parent() {
-        DirBuilder::new().recursive(true).mode(0o700).create(parent)?;
-        // An earlier program may have changed the mode. If this cannot undo that, the creation reports the error.
-        let _ = remove_tree::make_writable(parent);
-    }
+    create_parent(path)?;
     match fs::create_dir(path) {
         Err(error) if error.kind() == ErrorKind::AlreadyExists => {
             remove_tree::remove(path).and_then(|()| fs::create_dir(path))
         }
         created => created,
     }
+}
+
+/// Makes the directory `source` a private one.
+pub(crate) fn adopt(source: &Path, path: &Path) -> io::Result<()> {
+    create_parent(path)?;
+    fs::rename(source, path)
+}
+
+fn create_parent(path: &Path) -> io::Result<()> {
+    if let Some(parent) = path.parent() {
+        DirBuilder::new().recursive(true).mode(0o700).create(parent)?;
+        // An earlier program may have changed the mode. If this cannot undo that, the creation reports the error.
+        let _ = remove_tree::make_writable(parent);
+    }
+    Ok(())
 }
 
 fn name(AttemptRef { graph, node, index, fence }: &AttemptRef) -> String {

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use antfarm_files::{Bundle, PlaceError, Placer};
-use antfarm_model::Name;
+use antfarm_model::{Attacher, Name};
 use antfarm_protocol::session::{Failure, Files};
 use antfarm_protocol::{AttemptRef, FailureKind, InputSource, InputsRead};
 use antfarm_store::{Access, DownloadError, Source};
@@ -35,13 +35,18 @@ pub(super) struct Target {
     pub(super) directory: Option<Directory>,
     /// Takes the bundle instead of the directory.
     pub(super) archive: Option<Arc<Archive>>,
+    /// The access to declared inputs. Attachments are always read-only.
     pub(super) access: Access,
+    /// Whether the node has `attachments`.
+    pub(super) has_attachments: bool,
 }
 
 #[derive(Debug, thiserror::Error)]
 enum StagingError {
     #[error("the forager does not see the cluster's store")]
     WrongStore,
+    #[error("the arguments have attachments, but this forager does not see the cluster's store; check its `store.url`")]
+    NoStore,
     #[error(transparent)]
     Fetch(#[from] FetchError),
     #[error("cannot create the private directory {}: {source}", path.display())]
@@ -90,7 +95,7 @@ async fn stage(
     let inputs = async {
         unpacked?;
         let Some(path) = path.filter(|_| files.has_inputs) else { return Ok(0) };
-        place_inputs(context, attempt, (path, target.access), meter).await
+        place_inputs(context, attempt, (path, target), meter).await
     };
     unless_cancelled(cancelled, inputs).await
 }
@@ -123,15 +128,31 @@ fn unpack(mut bundle: Option<&Bundle>, archive: Option<&Archive>, path: Option<&
 async fn place_inputs(
     context: &Context,
     attempt: AttemptRef,
-    (path, access): (&Path, Access),
+    (path, target): (&Path, &Target),
     meter: &Meter,
 ) -> Result<u64, StagingError> {
-    let sources = read_sources(context, attempt).await?;
-    let store = context.store.checked(meter).await?;
-    let progress = meter.begin_try();
-    let download = store.download_for(access, &sources, path, &context.cache, &progress);
-    let placed = context.store.while_verified(download).await;
-    Ok(placed.ok_or(Mismatch)??)
+    let is_attachment = |source: &Source| {
+        target.has_attachments && source.path.as_ref().is_some_and(|path| Attacher::of(path.as_str()).is_some())
+    };
+    let (attached, declared): (Vec<_>, Vec<_>) =
+        read_sources(context, attempt).await?.into_iter().partition(is_attachment);
+    if target.has_attachments && attached.is_empty() && declared.is_empty() {
+        return Ok(0);
+    }
+    let store = context.store.checked(meter).await;
+    // Placement does not know about attachments, so a returned attempt could come back for ever.
+    let store = store.map_err(|_| {
+        if declared.is_empty() && target.has_attachments { StagingError::NoStore } else { StagingError::WrongStore }
+    })?;
+    let mut moved_bytes = 0;
+    for (sources, access) in [(declared, target.access), (attached, Access::ReadOnly)] {
+        if !sources.is_empty() {
+            let progress = meter.begin_try();
+            let download = store.download_for(access, &sources, path, &context.cache, &progress);
+            moved_bytes += context.store.while_verified(download).await.ok_or(Mismatch)??;
+        }
+    }
+    Ok(moved_bytes)
 }
 
 async fn read_sources(context: &Context, attempt: AttemptRef) -> Result<Vec<Source>, StagingError> {
@@ -160,7 +181,7 @@ impl StagingError {
     fn into_failure(self, graph: &Name) -> DownloadFailure {
         let permanent = match &self {
             Self::WrongStore => return DownloadFailure::WrongStore,
-            Self::Fetch(_) | Self::Directory { .. } | Self::Archive { .. } => false,
+            Self::NoStore | Self::Fetch(_) | Self::Directory { .. } | Self::Archive { .. } => false,
             Self::TooManySources | Self::NoOutputs { .. } => true,
             Self::Unpack(error) => !error.is_transient(),
             Self::Inputs(error) => error.is_permanent(),

@@ -66,6 +66,11 @@ impl StoreCheck {
         self.finding.borrow().report.clone()
     }
 
+    /// Whether the forager has a store that is not known to be another one than the cluster's.
+    pub(super) fn may_be_verified(&self) -> bool {
+        self.store.is_some() && !self.finding.borrow().is_mismatch()
+    }
+
     /// Waits until the store has responded to a check, and returns it if it is the cluster's.
     pub(super) async fn checked(&self, meter: &Meter) -> Result<&Store, Mismatch> {
         self.wait(meter, |finding| finding.is_verified || finding.is_mismatch()).await.ok_or(Mismatch)

@@ -26,8 +26,18 @@ const SYNONYMS: [(&[&str], &str); 15] = [
 ];
 
 /// The fields of a node that a graph's `defaults` can set.
-pub(super) const DEFAULT_FIELDS: [&str; 8] =
-    ["timeout", "retries", "shell", "backoff", "resources", "secrets", "read_only_inputs", "near_inputs"];
+pub(super) const DEFAULT_FIELDS: [&str; 10] = [
+    "timeout",
+    "retries",
+    "shell",
+    "backoff",
+    "resources",
+    "secrets",
+    "read_only_inputs",
+    "near_inputs",
+    "attachments",
+    "fresh_workers",
+];
 
 /// The fields of a map. Unknown keys have already been reported as errors.
 pub(super) struct Fields<'t, 'p> {

@@ -205,6 +205,7 @@ fn compile_nested(
 
 /// The graph's `defaults`, which apply to nodes that omit these fields.
 #[derive(Default)]
+#[expect(clippy::struct_excessive_bools, reason = "each is a field of the document")]
 struct Defaults {
     timeout: Option<Span>,
     retries: Option<u32>,
@@ -214,6 +215,8 @@ struct Defaults {
     secrets: SecretNames,
     read_only_inputs: bool,
     near_inputs: bool,
+    attachments: bool,
+    fresh_workers: bool,
 }
 
 impl Defaults {
@@ -228,6 +231,8 @@ impl Defaults {
             secrets: fields.optional("secrets", errors, secrets::read).unwrap_or_default(),
             read_only_inputs: fields.optional("read_only_inputs", errors, options::boolean).unwrap_or_default(),
             near_inputs: fields.optional("near_inputs", errors, options::boolean).unwrap_or_default(),
+            attachments: fields.optional("attachments", errors, options::boolean).unwrap_or_default(),
+            fresh_workers: fields.optional("fresh_workers", errors, options::boolean).unwrap_or_default(),
         })
     }
 }

@@ -81,7 +81,7 @@ pub(super) fn for_each_node(
 
 /// A field or a value that needs feature level 4, if a graph's `defaults` or nodes have one, at any depth.
 pub(super) fn level_4_field(graph: &Tree<'_>) -> Option<&'static str> {
-    let find = |map: &Tree<'_>| {
+    first_found(graph, |map| {
         let joins = Trigger::written_in(map) == Some(Trigger::AnySucceeded);
         launch::FIELDS
             .iter()
@@ -89,8 +89,12 @@ pub(super) fn level_4_field(graph: &Tree<'_>) -> Option<&'static str> {
             .chain(["near_inputs"])
             .find(|field| map.field(field).is_some())
             .or(joins.then_some("when: any_succeeded"))
-    };
-    let in_defaults = |graph: &Tree<'_>| graph.field("defaults").and_then(find);
+    })
+}
+
+/// The first value that `find` gives for a graph's `defaults` or one of its nodes, at any depth.
+pub(super) fn first_found<T: Copy>(graph: &Tree<'_>, find: impl Fn(&Tree<'_>) -> Option<T>) -> Option<T> {
+    let in_defaults = |graph: &Tree<'_>| graph.field("defaults").and_then(&find);
     let mut found = in_defaults(graph);
     for_each_node(graph, None, &mut |node| {
         found = found.or_else(|| find(node.tree)).or_else(|| node.tree.field("graph").and_then(in_defaults));

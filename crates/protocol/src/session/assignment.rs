@@ -73,6 +73,9 @@ pub struct Options {
     /// Whether the forager should keep the stored outputs in its cache. A released forager does without.
     #[serde(skip_serializing_if = "is_default")]
     pub cache_outputs: bool,
+    /// Where attachments go, if the node has `attachments` and the cluster has a store. A released forager does without.
+    #[serde(skip_serializing_if = "is_default")]
+    pub attach_in: Option<Namespace>,
     /// Whether the command's arguments are `null`, and stand for those that the session has sent in parts. The decoder
     /// puts them in, and clears this.
     #[serde(skip_serializing_if = "is_default")]
@@ -101,7 +104,7 @@ pub enum Acceptance {
 pub struct Files {
     /// The graph's bundle, which the forager reads from a queen.
     pub bundle: Option<ContentDigest>,
-    /// Whether the node has inputs, whose list the forager reads from the leader.
+    /// Whether the node has inputs or its arguments name attachments. The forager reads their list from the leader.
     pub has_inputs: bool,
     /// The files to store after the program has succeeded.
     pub outputs: Vec<FilePattern>,

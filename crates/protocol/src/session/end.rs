@@ -122,6 +122,9 @@ pub struct Details {
     /// The size of the inputs that the forager moved from its cache without a copy.
     #[serde(skip_serializing_if = "is_default")]
     pub moved_input_bytes: Option<u64>,
+    /// What a worker has added to its reply for the graph's owner, as one line.
+    #[serde(skip_serializing_if = "is_default")]
+    pub warning: Option<String>,
     /// What a newer forager has journaled or sent.
     #[serde(flatten)]
     pub unknown: UnknownFields,

@@ -2,11 +2,12 @@
 
 use std::sync::Arc;
 
-use antfarm_model::{Epoch, Incarnation, WallTime};
+use antfarm_model::{Epoch, Incarnation, Namespace, WallTime};
 use antfarm_protocol::JsonText;
 use antfarm_protocol::session::{Acceptance, Assignment, Command, Options, Task};
 use antfarm_scheduler::{AttemptId, GraphRecord, InstanceId, Rule, Settings, State};
 
+use super::context::Context;
 use super::{convert, task_files};
 
 /// Bytes of arguments that one dispatch may render before it releases the state lock and yields.
@@ -18,6 +19,8 @@ const REFERENCE_BYTES: usize = 32;
 pub(super) struct AssignmentBuilder<'a> {
     state: &'a State,
     epoch: Epoch,
+    /// Where attachments go; `None` if this queen has no store.
+    namespace: Option<Namespace>,
     now: WallTime,
     /// The most recently rendered task, which all instances of a node reuse unless its arguments contain `$item`.
     cached: Option<(InstanceId, Arc<Task>)>,
@@ -25,8 +28,9 @@ pub(super) struct AssignmentBuilder<'a> {
 }
 
 impl<'a> AssignmentBuilder<'a> {
-    pub(super) fn new(state: &'a State, epoch: Epoch, now: WallTime) -> Self {
-        Self { state, epoch, now, cached: None, rendered_bytes: 0 }
+    pub(super) fn new(state: &'a State, context: &Context, now: WallTime) -> Self {
+        let namespace = context.shared.store.get().and(state.namespace());
+        Self { state, epoch: context.epoch, namespace, now, cached: None, rendered_bytes: 0 }
     }
 
     /// Whether the rendering budget is used up, so that further assignments must wait for the next dispatch.
@@ -52,16 +56,17 @@ impl<'a> AssignmentBuilder<'a> {
             ..id.instance
         };
         let task = match (args, &self.cached) {
-            (Some(args), _) => task(self.state, graph, id.instance, args),
+            (Some(args), _) => task(self.state, self.namespace, graph, id.instance, args),
             (None, Some((cached, task))) if *cached == key => Some(Arc::clone(task)),
             (None, _) => {
                 let args = render_arguments(graph, id.instance, argument_limit(self.state))?;
                 self.rendered_bytes += args.as_str().len() + node.references().len() * REFERENCE_BYTES;
-                self.cached = task(self.state, graph, id.instance, args).map(|task| (key, task));
+                self.cached = task(self.state, self.namespace, graph, id.instance, args).map(|task| (key, task));
                 self.cached.as_ref().map(|(_, task)| Arc::clone(task))
             }
         };
         let Some(task) = task else { return Ok(None) };
+        task_files::refuse_attachments(graph, &task)?;
         tracing::debug!(epoch = self.epoch.0, fence = id.fence.0, "sending assignment");
         Ok(Some(Assignment {
             epoch: self.epoch,
@@ -86,7 +91,13 @@ pub(super) fn render_arguments(graph: &GraphRecord, id: InstanceId, limit: usize
     JsonText::new(args).map_err(|error| Arc::from(error.to_string()))
 }
 
-fn task(state: &State, graph: &GraphRecord, id: InstanceId, args: JsonText) -> Option<Arc<Task>> {
+fn task(
+    state: &State,
+    namespace: Option<Namespace>,
+    graph: &GraphRecord,
+    id: InstanceId,
+    args: JsonText,
+) -> Option<Arc<Task>> {
     let (shape, node) = (graph.shape(), id.node);
     let (node_id, tool) = (shape.node(node)?.name(), shape.tool(node));
     let name = state.tool_name(tool.tool)?;
@@ -97,6 +108,7 @@ fn task(state: &State, graph: &GraphRecord, id: InstanceId, args: JsonText) -> O
     } else {
         Acceptance::WithSlot
     };
+    let (files, launch) = (task_files::of_node(state, shape, node, args.as_str()), shape.options(node).launch.clone());
     Some(Arc::new(Task {
         graph_id: shape.graph().id.clone(),
         node_id,
@@ -109,9 +121,10 @@ fn task(state: &State, graph: &GraphRecord, id: InstanceId, args: JsonText) -> O
         options: Options {
             grace_ms: state.disconnect_grace(id).unwrap_or_default().0,
             accept,
-            files: task_files::of_node(state, shape, node),
+            files,
             resources: shape.request(node),
-            launch: shape.options(node).launch.clone(),
+            attach_in: namespace.filter(|_| launch.attachments),
+            launch,
             cache_outputs: shape.caches_outputs(node),
             ..Options::default()
         },

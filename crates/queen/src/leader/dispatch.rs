@@ -152,7 +152,7 @@ impl Dispatcher {
         self.awaits_transfer = false;
         self.item_keys.renew_budget();
         context.read(|state| {
-            let builder = AssignmentBuilder::new(state, epoch, now.wall);
+            let builder = AssignmentBuilder::new(state, context, now.wall);
             let (large, item_keys) = (&mut self.large_arguments, &mut self.item_keys);
             let mut pass = DispatchPass {
                 state,

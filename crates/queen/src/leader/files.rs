@@ -165,9 +165,9 @@ impl Files {
     }
 }
 
-/// Whether the attempt's node declares outputs.
+/// Whether the attempt's node declares outputs, or may attach files.
 pub(super) fn has_outputs(state: &State, id: AttemptId) -> bool {
-    state.graph(id.instance.graph).is_some_and(|graph| graph.shape().has_outputs_at(id.instance.node))
+    state.graph(id.instance.graph).is_some_and(|graph| graph.shape().may_have_outputs_at(id.instance.node))
 }
 
 /// Shortens a forager's text to one line without control characters, because it ends up in alarms and terminals.

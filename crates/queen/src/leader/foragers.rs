@@ -28,7 +28,8 @@ use super::proposals::{Item, Origin, Proposals};
 use super::registration::{Admission, Registrations, admit};
 use super::results::{self, Confirm, Report, ResultTracker};
 use super::sessions::{ActiveSessions, Session};
-use super::{convert, identity, task_files, welcome};
+use super::task_files::InputLists;
+use super::{convert, identity, welcome};
 use crate::sessions::SessionId;
 
 /// The leader's in-memory state about its foragers, which is not replicated.
@@ -40,6 +41,7 @@ pub(super) struct Foragers {
     leases: Leases,
     details: DetailRecorder,
     files: Files,
+    input_lists: InputLists,
     outages: Outages,
     results: ResultTracker,
     dispatcher: Dispatcher,
@@ -56,6 +58,7 @@ impl Foragers {
             leases: Leases::new(context.clone()),
             details: DetailRecorder::default(),
             files: Files::new(context.clone()),
+            input_lists: InputLists::default(),
             outages: Outages::default(),
             results: ResultTracker::default(),
             dispatcher: Dispatcher::default(),
@@ -238,9 +241,9 @@ impl Foragers {
         }
     }
 
-    pub(super) fn on_inputs_read(&self, connection: &mut Connection, read: InputsRead) {
+    pub(super) fn on_inputs_read(&mut self, connection: &mut Connection, read: InputsRead) {
         if let Some(Session { forager, .. }) = self.sessions.by_id(connection.id())
-            && let Some(page) = self.context.read(|state| task_files::inputs(state, forager, read))
+            && let Some(page) = self.context.read(|state| self.input_lists.page(state, forager, read))
         {
             connection.queue(page);
         }

@@ -178,7 +178,7 @@ impl Leadership {
         self.foragers.on_store(id, store);
     }
 
-    pub(super) fn on_inputs_read(&self, connection: &mut Connection, read: InputsRead) {
+    pub(super) fn on_inputs_read(&mut self, connection: &mut Connection, read: InputsRead) {
         self.foragers.on_inputs_read(connection, read);
     }
 

@@ -84,9 +84,9 @@ impl ResultTracker {
         {
             context.shared.metrics.inputs_moved(bytes);
         }
-        // Only its details lead to the files that an attempt has kept, so they are recorded even without a measurement.
-        let has_kept = details.kept_files.is_some() || details.keep_error.is_some();
-        let usage = details.usage.or(has_kept.then(ResourceUsage::default));
+        // Only its details lead to an attempt's kept files and its warning, so they are recorded even without a measurement.
+        let is_needed = details.kept_files.is_some() || details.keep_error.is_some() || details.warning.is_some();
+        let usage = details.usage.or(is_needed.then(ResourceUsage::default));
         let observed = |state: &State| {
             let (_, instance) = state.instance(id.instance)?;
             let usage = usage.filter(|_| state.follows(Rule::Resources) && instance.usage(id.fence).is_none())?;

@@ -117,8 +117,14 @@ fn may_abandon_objects(state: &State, instances: &Instances, from: InstanceState
 }
 
 fn is_committed(state: &State, id: AttemptId) -> bool {
-    let outputs = state.instance(id.instance).and_then(|(_, instance)| instance.outputs());
-    outputs.is_some_and(|outputs| outputs.key.fence == id.fence)
+    state.instance(id.instance).is_some_and(|(_, instance)| match instance.outputs() {
+        Some(outputs) => outputs.key.fence == id.fence,
+        // Most attempts that may attach files have none.
+        None => {
+            matches!(&instance.closed[..], [only] if only.fence == id.fence && only.ending.is_success())
+                && instance.result().is_some()
+        }
+    })
 }
 
 /// Returns once the cluster has a marker. If it has none, this queen's store becomes the cluster's.

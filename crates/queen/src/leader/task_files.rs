@@ -1,32 +1,99 @@
 //! Describes an attempt's bundle, inputs and outputs for its forager.
 
-use antfarm_model::{ForagerNo, NodeNo};
-use antfarm_protocol::session::Files;
-use antfarm_protocol::{InputSource, InputsPage, InputsRead};
-use antfarm_scheduler::{PlacedInput, Shape, State};
+use std::collections::{BTreeSet, VecDeque};
+use std::sync::Arc;
 
+use antfarm_model::{Attacher, FilePath, ForagerNo, NodeNo, attachments_in};
+use antfarm_protocol::session::{Files, Task};
+use antfarm_protocol::{InputSource, InputsPage, InputsRead};
+use antfarm_scheduler::{AttemptId, GraphRecord, PlacedInput, Shape, State};
+
+use super::assignment::argument_limit;
 use super::convert;
 
-pub(super) fn of_node(state: &State, shape: &Shape, node: NodeNo) -> Option<Files> {
-    let (bundle, files) = (shape.bundle(), shape.files(node));
+/// The cursor of an attempt's first attachment. Those of its declared inputs are lower.
+const FIRST_ATTACHMENT: u64 = 1 << 52;
+
+/// The maximum number of lists of attachments that are kept from one page to the next.
+const MAX_LISTS: usize = 16;
+
+/// `args` are the attempt's rendered arguments.
+pub(super) fn of_node(state: &State, shape: &Shape, node: NodeNo, args: &str) -> Option<Files> {
+    let (bundle, files, launch) = (shape.bundle(), shape.files(node), &shape.options(node).launch);
     let outputs = files.map(|files| files.outputs.clone()).unwrap_or_default();
-    let keeps_files = shape.options(node).launch.keeps_files();
-    (bundle.is_some() || files.is_some() || keeps_files).then(|| Files {
+    let has_attachments = launch.attachments && attachments_in(args).next().is_some();
+    (bundle.is_some() || files.is_some() || launch.keeps_files() || has_attachments).then(|| Files {
         bundle,
-        has_inputs: files.is_some_and(|files| !files.inputs.is_empty()),
-        namespace: state.namespace().filter(|_| keeps_files || !outputs.is_empty()),
+        has_inputs: has_attachments || files.is_some_and(|files| !files.inputs.is_empty()),
+        namespace: state.namespace().filter(|_| launch.keeps_files() || !outputs.is_empty()),
         outputs,
     })
 }
 
-/// One page of an attempt's inputs, if the attempt is open on this forager.
-pub(super) fn inputs(
-    state: &State,
-    forager: ForagerNo,
-    InputsRead { attempt, from }: InputsRead,
-) -> Option<InputsPage> {
-    state.forager(forager)?.attempt(&convert::attempt_id(attempt))?;
-    let (placed, next) = state.graph(attempt.graph)?.inputs(attempt.node, from, InputsPage::MAX_SOURCES);
-    let source = |PlacedInput { producer, outputs, path, place }| InputSource { producer, outputs, path, place };
-    Some(InputsPage { attempt, from, sources: placed.into_iter().map(source).collect(), next })
+/// A program without `attachments` would take the name of a file for the value that a task has stored in it.
+pub(super) fn refuse_attachments(graph: &GraphRecord, task: &Task) -> Result<(), Arc<str>> {
+    if task.options.launch.attachments || !graph.shape().has_outputs() {
+        return Ok(());
+    }
+    let Some((id, _)) = attachments_in(task.command.args().as_str()).find_map(|(of, _)| graph.attached_by(of)) else {
+        return Ok(());
+    };
+    let producer = graph.instance_name(id.node, id.index);
+    Err(format!(
+        "the arguments have a large value or a file that {producer} has attached to its result. Only a Python task or \
+         another worker with `attachments` can receive that; pass this node a small part of the result"
+    )
+    .into())
+}
+
+/// Lists the inputs of attempts: the declared ones, and then the attachments that the arguments name.
+#[derive(Default)]
+pub(super) struct InputLists {
+    /// The names in the arguments of the attempts that have further pages, which saves rendering those again.
+    unfinished: VecDeque<(AttemptId, Vec<FilePath>)>,
+}
+
+impl InputLists {
+    /// One page of an attempt's inputs, if the attempt is open on this forager.
+    pub(super) fn page(&mut self, state: &State, forager: ForagerNo, read: InputsRead) -> Option<InputsPage> {
+        let (InputsRead { attempt, from }, id) = (read, convert::attempt_id(read.attempt));
+        state.forager(forager)?.attempt(&id)?;
+        let graph = state.graph(attempt.graph)?;
+        let (mut sources, mut next) = (Vec::new(), None);
+        if from < FIRST_ATTACHMENT {
+            let (placed, after) = graph.inputs(attempt.node, from, InputsPage::MAX_SOURCES);
+            let source =
+                |PlacedInput { producer, outputs, path, place }| InputSource { producer, outputs, path, place };
+            (sources, next) = (placed.into_iter().map(source).collect(), after);
+        }
+        if next.is_none() && graph.shape().options(attempt.node).launch.attachments {
+            self.unfinished.retain(|(of, _)| state.holder(of).is_some());
+            let kept = self.unfinished.iter().position(|(of, _)| *of == id).and_then(|at| self.unfinished.remove(at));
+            let names = kept.map_or_else(|| attachments_of(state, graph, id), |(_, names)| names);
+            let first = usize::try_from(from.saturating_sub(FIRST_ATTACHMENT)).unwrap_or(usize::MAX).min(names.len());
+            let end = names.len().min(first + InputsPage::MAX_SOURCES - sources.len());
+            sources.extend(names[first..end].iter().filter_map(|name| source_of(graph, name)));
+            if end < names.len() {
+                next = Some(FIRST_ATTACHMENT + end as u64);
+                self.unfinished.truncate(MAX_LISTS - 1);
+                self.unfinished.push_front((id, names));
+            }
+        }
+        Some(InputsPage { attempt, from, sources, next })
+    }
+}
+
+/// The distinct names in an attempt's arguments.
+fn attachments_of(state: &State, graph: &GraphRecord, AttemptId { instance, .. }: AttemptId) -> Vec<FilePath> {
+    // The attempt was assigned, so its arguments can be rendered.
+    let args = graph.arguments_within(instance.node, Some(instance.index), argument_limit(state)).unwrap_or_default();
+    let names: BTreeSet<&str> = attachments_in(&args).map(|(_, name)| name).collect();
+    names.into_iter().filter_map(|name| FilePath::new(name).ok()).collect()
+}
+
+/// `None` if no attempt of this graph has such files. The name is then an ordinary string, such as a parameter.
+fn source_of(graph: &GraphRecord, name: &FilePath) -> Option<InputSource> {
+    let (id, outputs) = graph.attached_by(Attacher::of(name.as_str())?)?;
+    let producer = graph.instance_name(id.node, id.index);
+    Some(InputSource { producer, outputs: Some(outputs), path: Some(name.clone()), place: None })
 }

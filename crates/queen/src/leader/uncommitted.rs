@@ -22,7 +22,7 @@ pub(super) fn send(
     let now = context.clock.now();
     context.read(|state| {
         let fence = state.fence(LogIndex(state.applied().index.0 + in_flight.len() as u64));
-        let mut builder = AssignmentBuilder::new(state, context.epoch, now.wall);
+        let mut builder = AssignmentBuilder::new(state, context, now.wall);
         for command in commands {
             let Command::Assign { forager, incarnation, instances } = command else { continue };
             let Some(session) = sessions.of(*forager) else { continue };

@@ -41,12 +41,14 @@ impl Step<'_> {
         if any { Ok(Reply::Done) } else { Err(Refusal::UnknownAttempt) }
     }
 
-    /// Turns a success into a permanent failure unless it has the attempt's own outputs exactly if the node declares
-    /// any. A correct forager sends no other.
+    /// Turns a success into a permanent failure unless it has the attempt's own outputs if the node declares any.
+    /// Without those, it may have attachments. A correct forager sends no other.
     fn check_outputs(&self, shape: &Shape, attempts: &Attempts, outcome: AttemptOutcome) -> AttemptOutcome {
-        let are_declared = shape.has_outputs_at(attempts.instances.node);
-        let is_valid = outcome.outputs().map_or(!are_declared, |outputs| {
-            are_declared && attempts.instances.len == 1 && self.state.is_key_of(outputs.key, attempts.first())
+        let node = attempts.instances.node;
+        let is_valid = outcome.outputs().map_or(!shape.has_outputs_at(node), |outputs| {
+            shape.may_have_outputs_at(node)
+                && attempts.instances.len == 1
+                && self.state.is_key_of(outputs.key, attempts.first())
         });
         if is_valid || outcome.result().is_none() {
             return outcome;

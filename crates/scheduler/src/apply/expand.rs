@@ -1,6 +1,6 @@
 //! Expands a `for_each` node into one instance per item, and checks each instance's arguments.
 
-use antfarm_model::{GraphDefinition, GraphNo, NodeNo, Reference, RenderError, Variable};
+use antfarm_model::{GraphDefinition, GraphNo, NodeNo, Reference, RenderError, Variable, attachments_in};
 
 use super::Step;
 use super::failure::Failure;
@@ -46,18 +46,23 @@ impl Step<'_> {
         let results = Metered::new(record);
         let counted = results.template(node).map_or(Ok(None), |template| template.item_count());
         let source = shape.control(node).and_then(antfarm_model::Control::list_source);
-        let read =
-            source.and_then(|of| record.instance(of.node, of.index.unwrap_or(0))?.result().map(|text| text.len()));
+        let instance = source.and_then(|of| record.instance(of.node, of.index.unwrap_or(0)));
+        let result = instance.and_then(|instance| instance.result()).map_or("", AsRef::as_ref);
+        let (read, is_attached) =
+            (result.len(), matches!(counted, Ok(None)) && attachments_in(result).next().is_some());
         let limits = self.state.settings().map(|settings| settings.limits).unwrap_or_default();
         let limit = limits.instances().min(GraphDefinition::MAX_INSTANCES.into());
         let others = u64::from(record.counts.total() - 1);
-        self.charge((results.scanned() + read.unwrap_or(0)) / cost::BULK);
+        self.charge((results.scanned() + read) / cost::BULK);
         let why = match &counted {
             &Ok(Some(count)) => match u32::try_from(count) {
                 Ok(count) if others + u64::from(count) <= limit => return Some(count),
                 Ok(_) | Err(_) => Failure::TooManyItems { count, limit },
             },
-            Ok(None) => Failure::NotAList { node: source.and_then(|of| shape.node(of.node)).map_or("?", |it| it.id) },
+            Ok(None) => {
+                let node = source.and_then(|of| shape.node(of.node)).map_or("?", |it| it.id);
+                if is_attached { Failure::ListIsAttached { node } } else { Failure::NotAList { node } }
+            }
             Err(error) => Failure::of_arguments(shape, error, self.state.feature_level()),
         };
         self.fail(only, why);

@@ -66,6 +66,11 @@ pub(super) enum Failure<'a> {
     )]
     NotAList { node: &'a str },
     #[error(
+        "for_each needs a list, but the value from {node} is in an attachment, because it is not a list or too large \
+         for a result: return a list with fewer items, such as batches, or raise limits.result_bytes"
+    )]
+    ListIsAttached { node: &'a str },
+    #[error(
         "for_each has {count} items, but a graph has at most {limit} instances (ten times limits.nodes): group the items, or \
          raise the setting"
     )]

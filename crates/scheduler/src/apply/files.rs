@@ -37,7 +37,7 @@ impl Step<'_> {
     }
 
     fn uploading(&mut self, forager: ForagerNo, id: AttemptId) -> Answer {
-        let shape = self.shape(id.instance.graph).filter(|shape| shape.has_outputs_at(id.instance.node));
+        let shape = self.shape(id.instance.graph).filter(|shape| shape.may_have_outputs_at(id.instance.node));
         let timeout = shape.ok_or(Refusal::UnknownAttempt)?.timeout(id.instance.node);
         self.started(forager, &id.into())?;
         let other_reason = self.reason_to_cancel(id.instance);

@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use antfarm_model::{GraphNo, NodeNo, Results, item_digest};
+use antfarm_model::{GraphNo, NodeNo, Results, item_digest, without_attachers};
 
 use crate::machine::State;
 use crate::state::{Child, GraphRecord, Template};
@@ -78,7 +78,7 @@ impl ItemKeys {
         let lookup_bytes = ITEM_BYTES + scanned_per_item(&template);
         for next in u32::try_from(list.items.len()).ok()?..=index {
             let item = template.item(next).unwrap_or("null");
-            list.push(item_digest(item));
+            list.push(item_digest(&without_attachers(item)));
             self.spent_bytes += lookup_bytes + item.len();
             if self.spent_bytes >= BUDGET_BYTES {
                 break;

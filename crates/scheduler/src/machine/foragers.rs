@@ -71,7 +71,7 @@ impl State {
         let level = self.protocol_level(forager).unwrap_or(ProtocolLevel::V1);
         let lacks = |capability: Capability| !capability.is_offered_at(level);
         let has_files = |graph: &GraphRecord| graph.shape().file_support(id.node) != FileSupport::None;
-        let has_options = |graph: &GraphRecord| !graph.shape().options(id.node).launch.is_empty();
+        let has_options = |graph: &GraphRecord| graph.shape().options(id.node).launch.needs_protocol_level_4();
         (lacks(Capability::ItemKeys) && self.graph(id.graph).is_some_and(|graph| graph.needs_item_keys(id.node)))
             || (lacks(Capability::DisconnectGrace) && self.disconnect_grace(id).is_some())
             || (lacks(Capability::LargeArguments) && self.has_large_arguments(id))

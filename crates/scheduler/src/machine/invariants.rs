@@ -171,7 +171,7 @@ fn only_some_effects_overlap(graph: &GraphRecord, id: InstanceId, instance: &Ins
 fn outputs_belong_to_their_instance(graph: &GraphRecord, id: InstanceId, instance: &Instance) {
     let Some(outputs) = instance.outputs() else { return };
     assert!(instance.state == InstanceState::Succeeded, "{id}: {} with outputs", instance.state);
-    assert!(graph.shape.has_outputs_at(id.node), "{id}: has outputs that its node does not declare");
+    assert!(graph.shape.may_have_outputs_at(id.node), "{id}: has outputs that its node does not declare");
     assert_eq!(graph.instance_now(&outputs.key.into()), Some(id), "outputs have their instance's key");
 }
 

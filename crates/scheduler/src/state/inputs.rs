@@ -4,9 +4,10 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
-use antfarm_model::{Dependency, FilePath, ForagerNo, Input, NodeNo, Outputs};
+use antfarm_model::{Attacher, Dependency, FilePath, ForagerNo, Input, NodeNo, Outputs};
 
 use super::graph::GraphRecord;
+use super::ids::{AttemptId, InstanceId};
 use super::instance::InstanceState;
 
 /// Maximum number of producing instances that one call examines, including those that contribute nothing.
@@ -57,7 +58,8 @@ impl GraphRecord {
     /// in a speculative assignment, counts as one byte. O(log n) for each of at most `MAX_WEIGHED` producers.
     pub(crate) fn foragers_of_inputs(&self, node: NodeNo) -> Vec<ForagerNo> {
         let inputs = self.shape.files(node).into_iter().flat_map(|files| &files.inputs);
-        let producers = inputs.flat_map(|Input { of, .. }| self.indexes(*of).map(|index| (of.node, index)));
+        let producers = inputs.map(|input| input.of).chain(self.sources_of_attachments(node));
+        let producers = producers.flat_map(|of| self.indexes(of).map(move |index| (of.node, index)));
         let mut bytes: BTreeMap<ForagerNo, u64> = BTreeMap::new();
         for (node, index) in producers.take(MAX_WEIGHED).collect::<BTreeSet<_>>() {
             let stored = self.producer(node, index).and_then(|instance| {
@@ -73,6 +75,21 @@ impl GraphRecord {
         let mut foragers: Vec<ForagerNo> = bytes.keys().copied().collect();
         foragers.sort_by_key(|forager| Reverse(bytes[forager]));
         foragers
+    }
+
+    /// The nodes whose results may bring attachments to a node.
+    fn sources_of_attachments(&self, node: NodeNo) -> impl Iterator<Item = Dependency> {
+        let spec = self.shape.node(node).filter(|_| self.shape.options(node).launch.attachments);
+        spec.into_iter().flat_map(|spec| spec.references()).map(|reference| reference.of)
+    }
+
+    /// The instance that has the attachments of an attempt, with their record. A revision may have moved it.
+    #[doc(hidden)]
+    pub fn attached_by(&self, Attacher { node, index, fence }: Attacher) -> Option<(InstanceId, Outputs)> {
+        let attempt = AttemptId { instance: InstanceId { graph: self.no, node, index }, fence };
+        let id = self.instance_now(&attempt)?;
+        let outputs = self.instance(id.node, id.index)?.outputs()?;
+        (AttemptId::from(outputs.key) == attempt).then_some((id, *outputs))
     }
 
     fn indexes(&self, of: Dependency) -> Range<u32> {

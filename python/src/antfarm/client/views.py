@@ -84,6 +84,7 @@ class AttemptDetails(TypedDict):
     keep_error: NotRequired[str | None]
     moved_input_bytes: NotRequired[int | None]
     signal: NotRequired[int | None]
+    warning: NotRequired[str | None]
 
 
 class Outputs(TypedDict):
@@ -713,6 +714,7 @@ class Graph(TypedDict):
     submitted_by: NotRequired[str | None]
     troubles: NotRequired[list[TroubleView]]
     warnings: NotRequired[list[WarningView]]
+    worker_warnings: NotRequired[list[WarningView]]
 
 
 LogState = Literal["running", "ended", "missing", "unreachable"]

@@ -36,7 +36,7 @@ class Graph:
 
     `files` are patterns of further files that travel beside the source. `dependencies` replaces the script's PEP 723
     block with a list of requirements or a lock file. `env` names the variables of this process that tasks get, or maps
-    names to values.
+    names to values. With `share_workers`, the workers of one run also serve later ones, and keep their globals.
     """
 
     def __init__(
@@ -46,12 +46,14 @@ class Graph:
         files: Sequence[str] = (),
         dependencies: Sequence[str] | Path | None = None,
         env: Sequence[str] | Mapping[str, str | None] = (),
+        share_workers: bool = False,
         **options: Unpack[GraphOptions],
     ) -> None:
         self.name = name
         self._needs = ([files] if isinstance(files, str) else files, dependencies, env)
         self._scope = Scope(Contents())
         self._fields: dict[str, Any] = self._scope.contents.value(read(options, GraphOptions), "options")
+        self._defaults = {"attachments": True, "near_inputs": True} | ({} if share_workers else {"fresh_workers": True})
         self._tokens: list[Token[Scope | None]] = []
 
     def __enter__(self) -> Self:
@@ -200,7 +202,7 @@ class Graph:
         header = {"id": self.name, **self._fields}
         files, dependencies, env = self._needs
         submission = Submission(
-            self._scope, header, params or {}, Needs(files, [] if relay else dependencies, env, relay)
+            self._scope, header, params or {}, Needs(files, [] if relay else dependencies, env, relay), self._defaults
         )
         submission.keep_params(earlier.get("params", {}) if earlier else {})
         return submission

@@ -16,6 +16,8 @@ from typing import Any, Union, get_args, get_origin, get_type_hints
 SEQUENCES = (list, abc.Sequence, abc.Iterable, abc.Collection)
 MAPPINGS = (dict, abc.Mapping)
 JSON_TYPES = (list, dict, str, bool, int, float)
+# How a call takes a result, which decides whether a conversion of that result deserves a warning.
+AS_IT_IS, ANNOTATED, IN_PARTS = "as it is", "annotated", "in parts"
 
 
 @lru_cache(maxsize=1024)
@@ -89,15 +91,8 @@ def is_pickled(hint: Any) -> bool:
 
 
 def has_files(hint: Any) -> bool:
-    """Whether a result of this type can need the object store. The standard library's types are mostly small."""
-
-    def is_stored(hint: Any) -> bool:
-        kind = class_of(hint)
-        if kind is None or not is_pickled(kind) or issubclass(kind, Enum):
-            return is_path(hint)
-        return kind in (bytes, bytearray) or kind.__module__.partition(".")[0] not in sys.stdlib_module_names
-
-    return contains(hint, is_stored)
+    """Whether a task with this result declares outputs. Other files and large values travel as attachments."""
+    return contains(hint, is_path)
 
 
 def contains(hint: Any, test: abc.Callable[[Any], bool], outer: tuple[Any, ...] = ()) -> bool:

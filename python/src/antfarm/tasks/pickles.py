@@ -26,7 +26,7 @@ from .build.handles import Deferred
 from .build.task import Step
 from .errors import GraphError, UnsupportedValue
 from .runtime import attempt
-from .values import PICKLE, TAG
+from .values import PICKLE, STORED, TAG, refuse_secrets
 
 try:
     from cloudpickle import Pickler as BasePickler
@@ -121,10 +121,7 @@ class Pickled(BasePickler):  # type: ignore[misc]  # cloudpickle has no annotati
 
     def inline(self) -> dict[str, Any]:
         data = b"".join(self.chunks())
-        if any(secret in data for secret in attempt.secrets):
-            raise UnsupportedValue(
-                f"the {self.kind.__qualname__} contains a secret, which cannot be masked in a pickle"
-            )
+        refuse_secrets(data, self.kind.__qualname__)
         return self.header() | {"@data": base64.b64encode(data).decode()}
 
 
@@ -223,7 +220,7 @@ class Unpickler(pickle.Unpickler):
 def load(header: Mapping[str, Any], classes: Mapping[str, type] = names.bundled_classes) -> Any:
     """Loads a pickle whose `@file`, if it has one, is a path by now."""
     check_versions(header, is_exact=False)
-    file: Path | None = header.get("@file")
+    file: Path | None = header.get(STORED)
     if file is None:
         data = memoryview(bytearray(base64.b64decode(header["@data"])))
     else:

@@ -2,13 +2,14 @@
 
 A dataclass is an object with its fields and `"@py": "module:Class"`, so pointers and conditions can read the fields.
 A file is an object with `"@py": "file"`, and any other value one with `"@py": "pickle"`. A dict that has the key `@py`
-keeps its value inside a list.
+keeps its value inside a list. A part of a result that is too large is in a file, and has `"@py": "json"` in its place.
 """
 
 from __future__ import annotations
 
 import copy
 import dataclasses
+import json
 import math
 from collections.abc import Callable
 from enum import Enum
@@ -19,9 +20,12 @@ from typing import Any
 from .errors import GraphError, UnsupportedValue, warn_caller
 from .hints import fields_of, is_numpy_scalar, restore
 from .names import bundled_classes, is_importable, name_in, name_of
+from .runtime import attempt
 
 TAG = "@py"
-FILE, PICKLE, MAPPING = "file", "pickle", "mapping"
+FILE, PICKLE, MAPPING, JSON = "file", "pickle", "mapping", "json"
+# The file of a pickle or of large JSON: a file's object, or the name of an attachment.
+STORED = "@file"
 # A pickle of the attributes of a dataclass that are not fields, or of a mapping without its items.
 STATE = "@state"
 # The directories of an attempt that hold the files of its arguments and of its result.
@@ -33,6 +37,8 @@ MAX_DIGITS = 4300
 INT_BOUND = 10**MAX_DIGITS
 # A larger pickle is a file, where that is possible.
 MAX_INLINE_BYTES = 4096
+# Smaller JSON in a result is not stored on its own, so that conditions can compare it.
+MIN_STORED_BYTES = 1024
 
 
 class TooDeep(UnsupportedValue):
@@ -226,9 +232,23 @@ def is_pickle(value: Any) -> bool:
     return type(value) is dict and value.get(TAG) == PICKLE
 
 
+def may_hold_pickle(value: Any) -> bool:
+    return type(value) is dict and value.get(TAG) in (PICKLE, JSON)
+
+
+def refuse_secrets(data: bytes, kind: str) -> None:
+    """The forager masks secrets only in the text of a result."""
+    if any(secret in data for secret in attempt.secrets):
+        raise UnsupportedValue(f"the {kind} contains a secret, which cannot be masked in a pickle or in the store")
+
+
+def is_attachment(name: Any) -> bool:
+    return type(name) is str and name.startswith(".attached-")
+
+
 def refuse_pickles(value: Any) -> Any:
     """Checks a JSON value that comes from outside the graph's tasks, and returns it."""
-    if is_pickle(value):
+    if may_hold_pickle(value):
         raise GraphError("a parameter, an approval or a tool's result has the form of a pickle, and is never loaded")
     for part in value.values() if type(value) is dict else value if type(value) is list else ():
         refuse_pickles(part)
@@ -258,9 +278,13 @@ def decode(
         return fields | {TAG: fields[TAG][0]}
     if not isinstance(tag, str):
         return fields
+    if tag in (PICKLE, JSON) and is_attachment(value.get(STORED)):
+        fields[STORED] = find_file({"id": value[STORED]})
     if tag == PICKLE:
         return load(fields)
-    if tag == MAPPING and is_pickle(value.get(STATE)):
+    if tag == JSON:
+        return decode_stored(value[STORED], fields[STORED], find_class, find_file, load)
+    if tag == MAPPING and may_hold_pickle(value.get(STATE)):
         mapping = {} if fields[STATE] is None else fields[STATE]
         for key in [key for key in fields if key not in (TAG, STATE)]:
             mapping[key] = fields[key]
@@ -275,6 +299,23 @@ def decode(
     instance = object.__new__(kind)
     for name, hint in fields_of(kind).items():
         object.__setattr__(instance, name, restore(fields[name], hint))
-    if is_pickle(value.get(STATE)):
+    if may_hold_pickle(value.get(STATE)):
         vars(instance).update(fields[STATE] or {})
     return instance
+
+
+def decode_stored(
+    name: Any,
+    path: Path,
+    find_class: Callable[[str], Any],
+    find_file: Callable[[dict[str, Any]], Path],
+    load: Callable[[dict[str, Any]], Any],
+) -> Any:
+    """Decodes a file of JSON. If that names attachments, it is in a directory with them."""
+    if not path.is_dir():
+        return decode(json.loads(path.read_bytes()), find_class, find_file, load)
+
+    def find_inside(file: dict[str, Any]) -> Path:
+        return find_file(file | {"id": f"{name}/{file['id']}"})
+
+    return decode(json.loads((path / JSON).read_bytes()), find_class, find_inside, load)

@@ -167,7 +167,14 @@ fn listing(page: &AttemptList, usages: &[AttemptUsage]) -> String {
         .attempts
         .iter()
         .flat_map(|attempt| {
-            [revision(attempt), decision(attempt), masking(attempt), moved_inputs(attempt), kept_files(attempt)]
+            [
+                revision(attempt),
+                decision(attempt),
+                masking(attempt),
+                moved_inputs(attempt),
+                kept_files(attempt),
+                warning(attempt),
+            ]
         })
         .flatten()
         .collect();
@@ -182,6 +189,11 @@ fn revision(attempt: &Attempt) -> Option<String> {
 fn moved_inputs(attempt: &Attempt) -> Option<String> {
     let size = crate::output::words::bytes(attempt.details.as_ref()?.moved_input_bytes?);
     Some(format!("the attempt with fencing token {} got {size} of inputs without a copy\n", attempt.fence))
+}
+
+fn warning(attempt: &Attempt) -> Option<String> {
+    let text = crate::escape::line(attempt.details.as_ref()?.warning.as_deref()?);
+    Some(format!("the attempt with fencing token {} warns: {text}\n", attempt.fence))
 }
 
 fn kept_files(attempt: &Attempt) -> Option<String> {

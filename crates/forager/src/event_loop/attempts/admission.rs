@@ -117,6 +117,7 @@ impl Attempts {
         let worker = name.map(|name| GpuWorker {
             name,
             bundle,
+            only_for: assign.task.options.launch.fresh_workers.then_some(assign.attempt.graph),
             is_guarded,
             secrets: assign.task.options.launch.secrets.clone(),
             request: request.clone(),

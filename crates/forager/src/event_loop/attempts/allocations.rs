@@ -5,7 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
-use antfarm_model::{ContentDigest, Enforcement, Resource, Resources, SecretNames};
+use antfarm_model::{ContentDigest, Enforcement, GraphNo, Resource, Resources, SecretNames};
 use antfarm_planted::{Bug, planted};
 use antfarm_protocol::AttemptRef;
 
@@ -29,6 +29,7 @@ pub(crate) struct Allocations {
 pub(super) struct GpuWorker {
     pub(super) name: String,
     pub(super) bundle: Option<ContentDigest>,
+    pub(super) only_for: Option<GraphNo>,
     pub(super) is_guarded: bool,
     pub(super) secrets: SecretNames,
     pub(super) request: Resources,

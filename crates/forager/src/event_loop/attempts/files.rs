@@ -11,7 +11,7 @@ use antfarm_store::Originals;
 
 use super::Attempts;
 use crate::event_loop::cluster::Cluster;
-use crate::event_loop::table::{Running, Staged, Upload};
+use crate::event_loop::table::{AttemptState, Running, Staged, Upload};
 use crate::files::{DownloadFailure, Files, Purpose, WantedOutputs};
 use crate::journal::Record;
 
@@ -81,6 +81,30 @@ impl Attempts {
         Ok(())
     }
 
+    /// Adds the files that a worker has attached to its result to the attempt's outputs.
+    pub(super) fn take_attachments(
+        &mut self,
+        attempt: AttemptRef,
+        outcome: &Ending,
+        cluster: &Cluster,
+    ) -> Result<(), StorageError> {
+        let Ending::Succeeded { result, .. } = outcome else { return Ok(()) };
+        let AttemptState::Running(running) = self.table.state_of(&attempt) else { return Ok(()) };
+        if !attempt.attacher().is_named_in(result.as_str()) {
+            return Ok(());
+        }
+        // The assignment is unknown if an earlier forager process has started the attempt.
+        let of_cluster = || cluster.bound_uid()?.as_str().parse().ok();
+        let Some(namespace) = running.assign.as_ref().map_or_else(of_cluster, |it| it.task.options.attach_in) else {
+            return Ok(());
+        };
+        let outputs =
+            running.outputs.get_or_insert_with(|| Box::new(WantedOutputs { namespace, patterns: Vec::new() }));
+        outputs.patterns.push(attempt.attacher().pattern());
+        self.files.adopt(attempt, running.process);
+        self.recorder.append(&Record::Outputs { attempt, outputs: outputs.clone() })
+    }
+
     /// Journals the success of a program whose attempt has outputs, and starts their upload. The record is not synced,
     /// because the files are not either: a reboot interrupts the attempt.
     pub(super) fn program_succeeded(&mut self, success: AttemptEnd) -> Result<(), StorageError> {
@@ -91,7 +115,8 @@ impl Attempts {
 
     pub(super) fn begin_upload(&mut self, success @ AttemptEnd { attempt, .. }: AttemptEnd) {
         if let Some(Running { outputs: Some(outputs), assign, .. }) = self.table.find(&attempt) {
-            let should_cache = assign.as_ref().is_some_and(|assign| assign.task.options.cache_outputs);
+            let should_cache = assign.as_ref().is_some_and(|assign| assign.task.options.cache_outputs)
+                || outputs.patterns.last() == Some(&attempt.attacher().pattern());
             let purpose = Purpose::Outputs(if should_cache { Originals::Cached } else { Originals::Removed });
             let transfer = self.files.upload(attempt, WantedOutputs::clone(outputs), purpose);
             self.table.begin_upload(&attempt, Upload { end: success, transfer });

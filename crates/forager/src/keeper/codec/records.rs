@@ -6,7 +6,7 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use antfarm_model::{FilePattern, Name, OutputFormat, Span};
+use antfarm_model::{FilePattern, GraphNo, Name, OutputFormat, Span};
 use antfarm_protocol::AttemptRef;
 
 use super::fields::{self, Skipped, Value, bincode_values, record};
@@ -25,13 +25,13 @@ record!(Start: attempt, mark, guarded, grace, command, environment, secret_varia
     rules, allocation, worker, slot_wait, reports_start, input);
 record!(ExitRules: output, no_retry_exit_codes, is_shell);
 record!(Allocation: millicpus, memory_bytes, gpus, named, is_enforced, cgroup);
-record!(WorkerCall: tool, bundle, variables, dir, kills_on_failure, outputs);
+record!(WorkerCall: tool, bundle, variables, dir, kills_on_failure, outputs, attach_in, only_for);
 record!(WorkerBundle: digest, archive);
 record!(Ended: exit, stopped, too_large, masked, measurement, details, log, output);
 record!(Measurement: cpu_ms, run_ms, peak_memory_bytes, killed_at_bytes);
 record!(InventoryEntry: attempt, mark, guarded, grace, rules, allocation, program, has_ended);
 
-bincode_values!(bool, u64, [u8; 32], Duration, Span, Name, PathBuf, AttemptRef, ProcessMark);
+bincode_values!(bool, u64, [u8; 32], Duration, Span, GraphNo, Name, PathBuf, AttemptRef, ProcessMark);
 bincode_values!(Exit, OnMasked, OutputFormat, StopCause);
 bincode_values!(Vec<i32>, Vec<String>, Vec<FilePattern>, Vec<(String, String)>, Vec<(Name, u64)>);
 
@@ -209,8 +209,10 @@ impl From<positional::Allocation> for Box<Allocation> {
     }
 }
 
+/// A released keeper does without attachments and fresh workers, as a released forager does.
 impl From<WorkerCall> for positional::WorkerCall {
-    fn from(WorkerCall { tool, bundle, variables, dir, kills_on_failure, outputs }: WorkerCall) -> Self {
+    fn from(call: WorkerCall) -> Self {
+        let WorkerCall { tool, bundle, variables, dir, kills_on_failure, outputs, attach_in: _, only_for: _ } = call;
         let bundle = bundle.map(|WorkerBundle { digest, archive }| (digest, archive));
         Self { tool, bundle, variables, dir, kills_on_failure, outputs }
     }
@@ -220,7 +222,7 @@ impl From<positional::WorkerCall> for Box<WorkerCall> {
     fn from(call: positional::WorkerCall) -> Self {
         let positional::WorkerCall { tool, bundle, variables, dir, kills_on_failure, outputs } = call;
         let bundle = bundle.map(|(digest, archive)| WorkerBundle { digest, archive });
-        Self::new(WorkerCall { tool, bundle, variables, dir, kills_on_failure, outputs })
+        Self::new(WorkerCall { tool, bundle, variables, dir, kills_on_failure, outputs, ..WorkerCall::default() })
     }
 }
 

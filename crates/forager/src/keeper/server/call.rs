@@ -1,14 +1,15 @@
 //! An attempt of a persistent tool, and the kind of worker that may run it.
 
 use std::mem::take;
+use std::path::Path;
 use std::sync::Arc;
 
-use antfarm_model::{Name, Span};
+use antfarm_model::{GraphNo, Name, Span};
 use antfarm_protocol::AttemptRef;
 use tokio::sync::watch;
 
 use super::attempt::Attempt;
-use crate::attempt::{Allocation, Log, Start, WorkerCall};
+use crate::attempt::{Allocation, Ended, Exit, Log, Start, WorkerCall, WorkerEnd};
 use crate::config::OnMasked;
 
 /// An attempt that runs in a worker.
@@ -33,6 +34,7 @@ pub(super) struct WorkerKind {
     pub(super) bundle: Option<[u8; 32]>,
     pub(super) allocation: Option<Box<Allocation>>,
     pub(super) tool: Option<Name>,
+    pub(super) only_for: Option<GraphNo>,
     /// The rest of the start, without the fields of one attempt. A new field of `Start` thus separates workers, unless
     /// [`Call::new`] takes it out.
     pub(super) program: Start,
@@ -56,8 +58,16 @@ impl Call {
             ..start
         };
         let (grace, bundle) = (entry.stopper.grace(), details.bundle.as_ref().map(|bundle| bundle.digest));
-        let kind = Arc::new(WorkerKind { grace, bundle, allocation, tool: details.tool.clone(), program });
+        let (tool, only_for) = (details.tool.clone(), details.only_for);
+        let kind = Arc::new(WorkerKind { grace, bundle, allocation, tool, only_for, program });
         Self { attempt, mark, kind, args, result_bytes, on_masked, reports_start, details, log: entry.log.clone() }
+    }
+
+    /// The directory that must have the attempt's files, if the result of this end names any.
+    pub(super) fn attachments_of(&self, end: &Ended) -> Option<&Path> {
+        let is_result = end.exit == Exit::Worker(WorkerEnd::Result) && !end.too_large;
+        let is_named = || std::str::from_utf8(&end.output).is_ok_and(|json| self.attempt.attacher().is_named_in(json));
+        self.details.attach_in.as_deref().filter(|_| is_result && is_named())
     }
 
     /// The start of a new worker for this attempt.

@@ -120,6 +120,10 @@ impl Pool {
                 self.workers.get_mut(&name)?.is_request_queued = true;
                 None
             }
+            WorkerEvent::Attached => {
+                self.workers.get_mut(&name)?.has_attached = true;
+                None
+            }
             WorkerEvent::Replied(report) => {
                 let worker = self.workers.get_mut(&name)?;
                 Some((worker.finish(self.limits.max_attempts, now)?, report))

@@ -90,6 +90,7 @@ pub(super) fn read<'t>(
     let (tree, mut document) = (Tree { value: Value::Map(entries), position: place.tree.position }, String::new());
     tree.write_json(&mut document);
     let needs_level_4 = written::level_4_field(&tree).is_some();
+    let may_attach = written::first_found(&tree, |map| map.field("attachments").map(drop)).is_some();
     let prefix_len = outer.prefix_len + name.len() + 1 + if has_items(node.tree) { INDEX_LENGTH } else { 0 };
     let (args, nesting) =
         (arguments(node, errors)?, Nesting { depth: outer.depth + 1, prefix_len, imports: &imports, ..outer });
@@ -104,6 +105,7 @@ pub(super) fn read<'t>(
         imports,
         uses_store,
         needs_level_4,
+        may_attach,
     })
 }
 

@@ -49,6 +49,7 @@ impl Assignment {
             resources,
             launch,
             cache_outputs: _,
+            attach_in: _,
             transferred_args: _,
             unknown: _,
         } = options;
@@ -57,7 +58,7 @@ impl Assignment {
             Command::Script(_) => files.is_some(),
             Command::Worker(_) => true,
         };
-        if level < ProtocolLevel::V4 && !launch.is_empty() {
+        if level < ProtocolLevel::V4 && launch.needs_protocol_level_4() {
             Some("secrets and the other fields of feature level 4 need a forager newer than 0.2.0")
         } else if level >= ProtocolLevel::V3 {
             None

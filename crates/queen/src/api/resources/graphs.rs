@@ -110,6 +110,7 @@ pub(crate) async fn show(
         view.params = shape.params().map(|params| (**params).clone()).unwrap_or_default();
         view.max_parallel = shape.max_parallel();
         view.masked_results = it.masked_results();
+        view.worker_warnings = it.worker_warnings();
         view.bundle = shape.bundle().map(|digest| digest.to_string());
         view.archived = it.archived.is_some();
         view.held_by_backup = held_by_backup;

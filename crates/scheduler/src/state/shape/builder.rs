@@ -79,7 +79,7 @@ impl Builder {
                 self.tool_names.number(tool.clone());
             }
         }
-        if node.keeps_files() || node.sub_graph().is_some_and(|graph| graph.uses_store) {
+        if node.keeps_files() || node.may_attach() || node.sub_graph().is_some_and(|graph| graph.uses_store) {
             part.files.get_or_insert_default().has_outputs = true;
         }
         part.options.extend(node.options.clone().map(|options| (no, options)));

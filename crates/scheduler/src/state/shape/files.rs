@@ -47,7 +47,7 @@ impl Shape {
         Some(&files.distinct[files.nodes[at].1 as usize])
     }
 
-    /// Whether any node has outputs, or keeps files on failure.
+    /// Whether any node has outputs or attachments, or keeps files on failure.
     #[doc(hidden)]
     pub fn has_outputs(&self) -> bool {
         self.root.files.as_ref().is_some_and(|files| files.has_outputs)
@@ -63,6 +63,12 @@ impl Shape {
     #[doc(hidden)]
     pub fn has_outputs_at(&self, node: NodeNo) -> bool {
         self.files(node).is_some_and(|files| !files.outputs.is_empty())
+    }
+
+    /// Whether a success of the node may have files: its declared outputs, or attachments.
+    #[doc(hidden)]
+    pub fn may_have_outputs_at(&self, node: NodeNo) -> bool {
+        self.has_outputs_at(node) || self.options(node).launch.attachments
     }
 
     /// Whether the forager should keep the node's outputs for later attempts: the node or one of its first successors

@@ -38,6 +38,8 @@ class Contents(Encoder):
         # The classes that no worker can import, and the variables that pickled functions may read. Copies share them.
         self.own_classes: dict[str, type] = {}
         self.variables: set[str] = set()
+        # For each task without a return annotation, how other calls take its result.
+        self.uses: dict[str, set[str]] = {}
         self.warned: set[str] = set()
         self.files: dict[str, Entry] = {}
         # For errors about size: the argument being encoded, and the bytes of files in each.
@@ -49,6 +51,7 @@ class Contents(Encoder):
         other.task_modules, other.class_modules = self.task_modules.copy(), self.class_modules.copy()
         other.definitions, other.functions = self.definitions.copy(), self.functions.copy()
         other.own_classes, other.variables = self.own_classes, self.variables
+        other.uses = self.uses
         other.files, other.file_bytes = self.files.copy(), self.file_bytes.copy()
         return other
 

@@ -47,6 +47,14 @@ class Source(NamedTuple):
         """The keys below the whole node's result."""
         return self.keys if self.instance is None else (self.instance, *self.keys)
 
+    def note_use(self, use: str) -> None:
+        """Records how a task's whole result is taken."""
+        node = self.scope.nodes[self.name] if self.kind == "$ref" and not self.keys else {}
+        is_map = "for_each" in node and self.instance is None
+        is_unannotated = (hints.part(self.hint, 0) if is_map else self.hint) is Any
+        if "run" in node and is_unannotated and not (is_map and use == hints.IN_PARTS):
+            self.scope.contents.uses.setdefault(node["args"][0].removesuffix("+"), set()).add(use)
+
     def select(self, key: str | int) -> Source:
         hint, producer = hints.part(self.hint, key), self.producer
         if producer and hint is not Any and hints.contains(self.hint, hints.is_path):
@@ -153,6 +161,8 @@ class Handle(Deferred):
             if not -length <= key < length:
                 raise IndexError(f"{self!r} has {length} items, so there is no item {key}")
             key %= length
+        if isinstance(key, int):
+            self._source.note_use(hints.IN_PARTS)
         return Handle(self._source.select(key))
 
     def __getattr__(self, name: str) -> Handle:

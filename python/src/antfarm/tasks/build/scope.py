@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 from .. import hints
 from ..errors import GraphError
 from ..marks import Marks
-from ..values import Encoder
+from ..values import MIN_STORED_BYTES, STORED, Encoder
 from .contents import Contents
 from .handles import Condition, Handle, Source
 
@@ -21,7 +21,7 @@ active: ContextVar[Scope | None] = ContextVar("antfarm_scope", default=None)
 open_graphs: list[str] = []
 
 # Reading this key of a pickle fails the node with a message that quotes it.
-UNREADABLE = "a condition cannot read a pickled value"
+UNREADABLE = "a condition cannot read a pickled or large value"
 
 
 class Call(NamedTuple):
@@ -41,8 +41,6 @@ class Scope:
         self.captured: dict[str, str] = {}
         # By node name. Those of sub-graphs have their parents' names in front, without indexes.
         self.calls: dict[str, Call] = {}
-        # The nodes that get a copy of a local file.
-        self.with_local_files: list[str] = []
 
     def add(self, base: str, fields: dict[str, Any]) -> str:
         """Adds a node as `base`, `base-2` and so on, and returns that name."""
@@ -85,10 +83,11 @@ class Scope:
         pointer = "".join("/" + str(key).replace("~", "~0").replace("/", "~1") for key in source.keys)
         return {source.kind: f"{source.target}#{pointer}" if source.kind == "$ref" else pointer}
 
-    def expression(self, value: Any) -> str:
-        """Writes a condition, or one of its operands, in CEL."""
+    def expression(self, value: Any, *, may_be_large: bool = False) -> str:
+        """Writes a condition, or one of its operands, in CEL. A stored value is true, and equals no short literal."""
         if isinstance(value, Condition):
-            return value.template.format(*map(self.expression, value.operands))
+            may_be_large = len(value.operands) > 1 and not any(map(is_short_literal, value.operands))
+            return value.template.format(*(self.expression(one, may_be_large=may_be_large) for one in value.operands))
         if not isinstance(value, Handle):
             return literal(self.contents.value(value, "a value in if_", Encoder()))
         hint = hints.required(value._source.hint)
@@ -100,10 +99,16 @@ class Scope:
         variable = {"$ref": "results", "$param": "params", "$item": "item"}[source.kind]
         keys = (source.name, *source.path) if source.name else source.path
         text = variable + "".join(f"[{self.expression(key)}]" for key in keys)
-        if value._source.foreign or hints.class_of(hint):
+        if value._source.foreign or (hints.class_of(hint) and not (may_be_large and hint not in (bool, int, float))):
             return text
         # Otherwise an empty set would be true, and a Decimal unequal to every number.
-        return f'(type({text}) == map && "@python" in {text} ? {text}["{UNREADABLE}"] : {text})'
+        return (
+            f'(type({text}) == map && ("@python" in {text} || "{STORED}" in {text}) ? {text}["{UNREADABLE}"] : {text})'
+        )
+
+
+def is_short_literal(value: Any) -> bool:
+    return not isinstance(value, Handle) and len(repr(value)) < MIN_STORED_BYTES // 4
 
 
 def literal(value: Any) -> str:

@@ -109,18 +109,27 @@ class Step(ABC, Generic[P, R]):
         node, parameters = Node(scope), self._parameters(width or len(args) + 1, kwargs)
         node.takes_pickles = True
         item = node.repeat(items, f"{self._title}.map(): argument {parameters[0]}: items")
+        self._note_use(parameters[0], items)
         if converted := set(node.converted_ids):
             for one in items:
                 for name, value in zip(parameters, arguments(one)[: width or 1], strict=False):
                     self._warn_if_converted(scope, name, value, converted)
         return self._add(node, arguments(item), kwargs)
 
-    def _warn_if_converted(self, scope: Scope, parameter: str, value: Any, converted: set[int]) -> None:
-        annotations, name = hints.hints_of(self.function), parameter.partition("[")[0]
+    def _annotation(self, parameter: str) -> tuple[str, Any]:
+        name = parameter.partition("[")[0]
         name = name if name in self._signature.parameters else list(self._signature.parameters)[-1]  # **kwargs
+        return name, hints.hints_of(self.function).get(name, Any)
+
+    def _note_use(self, parameter: str, value: Any) -> None:
+        if type(value) is Handle and isinstance(self, Task):
+            value._source.note_use(hints.AS_IT_IS if self._annotation(parameter)[1] is Any else hints.ANNOTATED)
+
+    def _warn_if_converted(self, scope: Scope, parameter: str, value: Any, converted: set[int]) -> None:
         if self.function in (collect, rows_of):
             return
-        if kind := hints.unannotated_conversion(value, annotations.get(name, Any), converted):
+        name, hint = self._annotation(parameter)
+        if kind := hints.unannotated_conversion(value, hint, converted):
             scope.contents.warn_once(f"{self._title}(): argument {name} {hints.describe_conversion(kind)}")
 
     def _parameters(self, count: int, kwargs: Mapping[str, Any]) -> list[str]:
@@ -183,13 +192,12 @@ class Task(Step[P, R]):
         handle = node.finish(self._name, self._options, hint, has_files, foreign=())
         if node.has_marks or function:
             scope.calls[handle._source.name] = Call(tuple(marks.found_in(call[1:])), function)
-        if node.local_files:
-            scope.with_local_files.append(handle._source.name + ("[0]" if "for_each" in node.fields else ""))
         return handle
 
     def _argument(self, node: Node, name: str, value: Any) -> Any:
         node.converted_ids, before = [], (node.references, node.local_files)
         encoded = node.value(value, f"{self._title}(): argument {name}")
+        self._note_use(name, value)
         is_plain = isinstance(encoded, (str, list, dict)) and before == (node.references, node.local_files)
         if is_plain and len(json.dumps(encoded)) > MAX_ARGUMENT_BYTES:
             return node.pickle(value, "")

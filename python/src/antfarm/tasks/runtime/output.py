@@ -5,12 +5,13 @@ from __future__ import annotations
 import sys
 from contextlib import suppress
 
-# The caller looks for this in some logs.
-WARNING = "antfarm: warning: "
+# The warnings of the running attempt, for its reply.
+warnings: list[str] = []
 
 
 def warn(message: str) -> None:
-    log(f"{WARNING}{message}\n")
+    warnings.append(message)
+    log(f"antfarm: warning: {message}\n")
 
 
 def log(text: str) -> None:

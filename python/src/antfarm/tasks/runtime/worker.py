@@ -20,12 +20,14 @@ from ..errors import GraphError, PermanentFailure, StaleFence, TemporaryFailure
 from ..values import TAG, decode
 from . import attempt
 from .function import Function
-from .output import flush_output, log
+from .output import flush_output, log, warnings
+from .result import to_json
 
 MAX_ERROR_CHARACTERS = 500
 EXIT_SECONDS = 2
 # A graph can have a closure for each call, and each can hold large values.
 MAX_CLOSURES = 16
+MAX_WARNINGS = 1000
 QUOTED_TAG = f'"{TAG}"'
 
 
@@ -42,6 +44,7 @@ class Worker:
         self.functions: dict[tuple[str, int | None], Function] = {}
         self.import_errors: dict[str, BaseException] = {}
         self.variables: dict[str, str] = {}
+        self.sent_warnings: set[tuple[str, str]] = set()
         self.has_unfinished_work = self.has_classes = False
         self.pid = os.getpid()
         self.own_threads: set[threading.Thread] = set()
@@ -75,7 +78,6 @@ class Worker:
                 os._exit(1)
 
     def exchange(self, requests: BinaryIO, replies: BinaryIO) -> None:
-        to_json = json.JSONEncoder(ensure_ascii=False, check_circular=False, separators=(",", ":")).encode
         from_json = json.JSONDecoder().raw_decode
         reply: dict[str, Any] = {"ready": True}
         while True:
@@ -108,7 +110,7 @@ class Worker:
             call = self.call_of(self.variables.get("ANTFARM_NODE", "")) if self.calls else {}
             function, name = self.function(target, call.get("function")), target.removesuffix("+")
             found = tuple(self.marks(call["marks"])) if "marks" in call else ()
-            reply["result"] = function.call([args, kwargs[0] if kwargs else {}], found, request["dir"], has_tags)
+            reply["result"] = function.call([args, kwargs[0] if kwargs else {}], found, request, has_tags)
         except BaseException as error:
             if os.getpid() != self.pid:
                 raise
@@ -117,12 +119,24 @@ class Worker:
                 reply["retire"] = True  # A 0.2.0 forager would keep this worker, with any open transaction.
         if os.getpid() != self.pid:  # The task forked, and its child returned too.
             sys.exit()
+        if warnings:
+            reply |= self.first_new_warning()
         if leftover := self.leftover():
             log(f"antfarm: the task left {leftover} behind, so its worker is replaced\n")
             reply["retire"] = True
             if "error" not in reply:
                 run_exit_handlers()
         return reply
+
+    def first_new_warning(self) -> dict[str, str]:
+        """The cluster stores a warning with its attempt, so a map must not repeat one for every item."""
+        graph = self.variables.get("ANTFARM_GRAPH", "")
+        new = next((message for message in warnings if (graph, message) not in self.sent_warnings), None)
+        warnings.clear()
+        if new is None or len(self.sent_warnings) >= MAX_WARNINGS:
+            return {}
+        self.sent_warnings.add((graph, new))
+        return {"warning": new}
 
     def call_of(self, node: str) -> dict[str, Any]:
         """The manifest's entry for a node, whose name has an index after that of each mapped sub-graph."""
@@ -135,9 +149,10 @@ class Worker:
             found = function_of(self.find(name)) if pickle is None else self.load(pickle)
             if found is None:
                 raise GraphError(f"importing its module does not define {name}")
+            taken_as = self.manifest["taken_as"].get(name)
             for key in [key for key in self.functions if key[1] is not None][:-MAX_CLOSURES]:
                 del self.functions[key]
-            self.functions[target, pickle] = Function(found, target != name, self.bundle, self.find)
+            self.functions[target, pickle] = Function(found, target != name, taken_as, self.bundle, self.find)
         return self.functions[target, pickle]
 
     def marks(self, listed: list[Any]) -> Iterator[marks.Mark]:

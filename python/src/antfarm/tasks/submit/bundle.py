@@ -23,6 +23,7 @@ from typing import Any, NamedTuple
 from ..build.contents import Contents, Entry, read_tree
 from ..build.scope import Call
 from ..errors import GraphError, UnsupportedValue, warn_caller
+from ..hints import AS_IT_IS
 from ..names import main_name
 from . import dependencies, package_data
 from .environment import Env, settings_for_workers
@@ -80,6 +81,7 @@ class Bundle:
             "modules": sorted(sources.visited),
             "install": install,
             "made_idempotent": made_idempotent,
+            "taken_as": {task: max(uses) for task, uses in sorted(contents.uses.items()) if AS_IT_IS not in uses},
             **described,
             **({"relay": needs.relay} if needs.relay else {}),
             **settings_for_workers(state, variables, needs.env, secrets, is_local=needs.relay is not None),

@@ -20,6 +20,7 @@ from typing import Any
 from ...client import Client
 from ...local import dev
 from .. import names
+from ..runtime.result import to_json
 from ..runtime.worker import QUOTED_TAG, Worker
 
 POLL_SECONDS = 0.05
@@ -97,7 +98,7 @@ def serve_worker(bundle: str, pipes: list[int], is_over: Callable[[], bool]) -> 
         worker = OwnWorker(bundle, json.loads(Path(bundle, "manifest.json").read_bytes()))
         reply: dict[str, Any] = {"ready": True}
         while True:
-            replies.write(f"{json.dumps(reply, ensure_ascii=False)}\n".encode(errors="replace"))
+            replies.write(f"{to_json(reply)}\n".encode(errors="replace"))
             replies.flush()
             if not wait_for(requests, is_over) or not (line := requests.readline().decode()):
                 return

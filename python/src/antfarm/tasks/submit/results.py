@@ -5,11 +5,12 @@ from __future__ import annotations
 import atexit
 import copy
 import dataclasses
+import json
 import os
 import shutil
 import tempfile
 from collections import defaultdict
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -17,8 +18,9 @@ from ...errors import ConflictError, InvalidError
 from .. import hints, marks, names
 from ..build.contents import Entry
 from ..build.handles import Handle, Source
+from ..build.node import handles_in
 from ..errors import GraphError
-from ..values import OUTPUTS, decode, load_pickle, refuse_pickles
+from ..values import FILE, JSON, OUTPUTS, STORED, TAG, decode, is_attachment, load_pickle, refuse_pickles
 from .bundle import write_files
 
 if TYPE_CHECKING:
@@ -36,23 +38,33 @@ class Results:
         self.run, self.local_files, self.directory = run, local_files, directory
         self.classes = run._scope.contents.own_classes
         self.known: dict[str, Any] = {}
-        self.downloads: dict[str, list[str]] = defaultdict(list)
         self.downloaded: set[str] = set()
-        # Whether a pickle could not be loaded, because its file is among the downloads.
-        self.awaits_files = False
 
     def prepare(self, handles: int, instances: int) -> None:
         if (handles - 1) * RESULTS_PER_REQUEST > instances:
             self.list_all()
 
     def read(self, value: Any) -> Any:
-        self.awaits_files = False
-        replaced = self.replace(value)
-        while self.downloads:
-            node, paths = self.downloads.popitem()
-            self.run.client.download(self.run.id, node, self.root(), paths=paths)
-            self.downloaded.update(paths)
-        return self.replace(value) if self.awaits_files else replaced
+        self.download([self.json_of(handle._source) for handle in handles_in(value)])
+        return self.replace(value)
+
+    def download(self, value: Any) -> None:
+        """Fetches the files that a JSON value names, with one download for each attempt that has stored some."""
+        wanted: dict[str, dict[str, str]] = defaultdict(dict)
+        objects = list(tagged_objects(value))
+        for one in objects:
+            file = {"id": one[STORED]} if is_attachment(one.get(STORED)) else one if one[TAG] == FILE else {"id": ""}
+            if is_attachment(name := file["id"]):
+                wanted[name.rpartition("-")[0]][name] = name
+            elif "node" in file:
+                wanted[file["node"]][f"{OUTPUTS}/{file['id']}/{file['name']}"] = file["node"]
+        for nodes in wanted.values():
+            if paths := sorted(nodes.keys() - self.downloaded):
+                self.run.client.download(self.run.id, nodes[paths[0]], self.root(), paths=paths)
+                self.downloaded.update(paths)
+        # JSON among declared outputs can name further ones, while an attachment has its own inside it.
+        if stored := [one[STORED] for one in objects if one[TAG] == JSON and not is_attachment(one[STORED])]:
+            self.download([json.loads(self.file(file).read_bytes()) for file in stored])
 
     def list_all(self) -> None:
         self.known |= {one["id"]: one["result"] for one in self.run.client.results(self.run.id)}
@@ -71,6 +83,9 @@ class Results:
         return value
 
     def value_of(self, source: Source) -> Any:
+        return hints.restore(decode(self.json_of(source), self.find, self.file, self.load), source.hint)
+
+    def json_of(self, source: Source) -> Any:
         if source.target not in self.known:
             self.known[source.target] = self.fetch(source.target)
         value = self.known[source.target]
@@ -81,7 +96,7 @@ class Results:
                 raise GraphError(f"{Handle(source)!r} does not exist: {value!r:.200} has no {key!r}") from None
         for mark in source.foreign:
             marks.replace(value, mark.path, refuse_pickles)
-        return hints.restore(decode(value, self.find, self.file, self.load), source.hint)
+        return value
 
     def find(self, name: str) -> Any:
         return self.classes.get(name) or names.find_local(name)
@@ -89,8 +104,7 @@ class Results:
     def load(self, header: dict[str, Any]) -> Any:
         if not self.loads_pickles:
             raise GraphError(f"the result has a pickled {header['@type']!r:.100}, and loading pickles is turned off")
-        self.awaits_files |= "@file" in header and bool(self.downloads)
-        return None if "@file" in header and self.downloads else load_pickle(header, self.classes)
+        return load_pickle(header, self.classes)
 
     def fetch(self, node: str) -> Any:
         client, graph = self.run.client, self.run.id
@@ -109,14 +123,12 @@ class Results:
         return [self.known.get(f"{node}[{index}]") for index in range(counts["total"])]
 
     def file(self, file: dict[str, Any]) -> Path:
+        if is_attachment(file["id"]):
+            return Path(self.root(), file["id"], file.get("name", ""))
         folder = f"{OUTPUTS if 'node' in file else 'data'}/{file['id']}"
-        if (path := f"{folder}/{file['name']}") in self.downloaded:
-            pass
-        elif "node" in file:
-            self.downloads[file["node"]].append(path)
-        else:
+        if "node" not in file and folder not in self.downloaded:
             write_files({name: it for name, it in self.local_files.items() if name.startswith(folder)}, self.root())
-            self.downloaded.add(path)
+            self.downloaded.add(folder)
         return Path(self.root(), folder, file["name"])
 
     def root(self) -> Path:
@@ -124,3 +136,13 @@ class Results:
             self.directory = Path(tempfile.mkdtemp(prefix="antfarm-results-"))
             atexit.register(shutil.rmtree, self.directory, ignore_errors=True)
         return self.directory
+
+
+def tagged_objects(value: Any) -> Iterator[dict[str, Any]]:
+    """The files, pickles and dataclasses in a JSON value."""
+    pending = [value]
+    for one in pending:
+        if type(one) in (list, dict):
+            pending += one.values() if type(one) is dict else one
+        if type(one) is dict and type(one.get(TAG)) is str:
+            yield one

@@ -13,13 +13,20 @@ from time import monotonic
 from typing import Any, TypeVar, cast
 
 from ...client import Client, views
-from ...errors import AntfarmError, ConflictError, InvalidError, NotFoundError, UnavailableError, WaitTimeoutError
+from ...errors import (
+    AntfarmError,
+    ConflictError,
+    InvalidError,
+    NotFoundError,
+    UnavailableError,
+    WaitTimeoutError,
+    printable,
+)
 from ..build.contents import Entry
 from ..build.handles import Condition, Handle
 from ..build.node import handles_in
 from ..build.scope import Scope
 from ..errors import GraphError, GraphWarning, RunFailed, warn_caller
-from ..runtime.output import WARNING
 from .follow import Logs, changes
 from .progress import Progress
 from .results import Results
@@ -29,7 +36,6 @@ T = TypeVar("T")
 OUTAGE_SECONDS = 120
 MAX_LOG_CHARACTERS = 16_000
 MAX_LINE_CHARACTERS = 1000
-MAX_CHECKED_LOGS = 8
 
 
 class Run:
@@ -38,7 +44,8 @@ class Run:
     def __init__(self, client: Client, id: str, scope: Scope, local_files: Mapping[str, Entry]) -> None:
         self.client, self.id = client, id
         self._scope, self._local_files = scope, local_files
-        self._has_warned = self._has_checked_logs = False
+        self._has_warned = False
+        self._repeated: set[str] = set()
         self.plan: views.RetryPlan | None = None
         """What `resume=True` has kept, and what it runs."""
 
@@ -196,7 +203,7 @@ class Run:
                     report = self.client.wait(self.id, timeout=max(0, min(progress.interval, deadline - monotonic())))
                     progress.draw(report)
                     self._warn_if_masked(report)
-                    self._warn_about_lost_writes()
+                    self._repeat_warnings(report)
                     return report
                 if monotonic() >= deadline:
                     raise WaitTimeoutError(f"{self.id} did not finish within {timeout:g} s; it is not cancelled")
@@ -215,14 +222,11 @@ class Run:
             message = f"masking changed the result of {names}: a secret was replaced by ***"
             warnings.warn(message, GraphWarning, stacklevel=4)
 
-    def _warn_about_lost_writes(self) -> None:
-        """Repeats the warnings in the logs of the first tasks that had a copy of a local file."""
-        for node in [] if self._has_checked_logs else self._scope.with_local_files[:MAX_CHECKED_LOGS]:
-            with suppress(AntfarmError):
-                for line in self.client.log(self.id, node).splitlines():
-                    if WARNING in line:
-                        warn_caller(line.partition(WARNING)[2][:MAX_LINE_CHARACTERS])
-        self._has_checked_logs = True
+    def _repeat_warnings(self, report: views.Graph) -> None:
+        for warning in report.get("worker_warnings", []):
+            if warning["message"] not in self._repeated:
+                self._repeated.add(warning["message"])
+                warn_caller(printable(warning["message"]))
 
     def _failure(self, report: views.Graph) -> RunFailed:
         troubles = report.get("troubles", [])

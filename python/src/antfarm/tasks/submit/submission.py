@@ -10,11 +10,11 @@ import shutil
 import time
 import warnings
 from collections import Counter
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from functools import cached_property
 from pathlib import Path
-from typing import Any, cast
+from typing import Any, TypeVar, cast
 
 from ...client import Client, views
 from ...errors import ConflictError, InvalidError, NotFoundError, printable
@@ -30,15 +30,28 @@ from .in_process import for_this_process
 from .run import Run
 from .yaml import to_yaml
 
+T = TypeVar("T")
+
 INSTALL_LABEL = {"antfarm.install": "true"}
 # No cluster's limits refuse a node that is smaller than this.
 LARGE_BYTES = 16 << 10
 
 
 class Submission:
-    """A graph with the values of its parameters and its bundle. `header` has the fields other than the nodes."""
+    """A graph with the values of its parameters and its bundle. `header` has the fields other than the nodes.
 
-    def __init__(self, scope: Scope, header: dict[str, Any], params: Mapping[str, object], needs: Needs) -> None:
+    `newer_defaults` need feature level 4. An older cluster gets the graph without them.
+    """
+
+    def __init__(
+        self,
+        scope: Scope,
+        header: dict[str, Any],
+        params: Mapping[str, object],
+        needs: Needs,
+        newer_defaults: Mapping[str, bool],
+    ) -> None:
+        self.newer_defaults = newer_defaults
         self.scope, self.header, self.name, self.contents = scope, header, header["id"], scope.contents.copy()
         self.params = {name: self.contents.value(value, f"parameter {name}") for name, value in params.items()}
         for name, value in self.params.items():
@@ -71,7 +84,7 @@ class Submission:
     def submit(self, run: Run) -> None:
         try:
             with self.explaining_size():
-                graph = run.client.submit(self.document(run.id), files=self.archive)
+                graph = self.for_any_cluster(lambda: run.client.submit(self.document(run.id), files=self.archive))
         except ConflictError as error:
             if error.kind != "conflict" or not can_continue(run):
                 raise
@@ -117,9 +130,9 @@ class Submission:
         return self.graph() | {"id": id} | ({"x-antfarm-params": given} if given else {})
 
     def schedule(self, timing: dict[str, Any], client: Client | None) -> views.AppliedSchedule:
-        document, files = timing | {"graph": self.graph()}, self.archive
+        apply, files = (client or Client()).apply_schedule, self.archive
         with self.explaining_size():
-            applied = (client or Client()).apply_schedule(self.name, document, files=files)
+            applied = self.for_any_cluster(lambda: apply(self.name, timing | {"graph": self.graph()}, files=files))
         warn(applied.get("warnings", []))
         return applied
 
@@ -146,8 +159,20 @@ class Submission:
                 if self.bundle.installs:
                     node["requires"] = node.get("requires", {}) | INSTALL_LABEL
         params = {"params": self.header["params"] | self.params} if self.params else {}
-        graph = self.header | params | {"files": [directory], "nodes": nodes}
+        graph: dict[str, Any] = self.header | params | {"files": [directory], "nodes": nodes}
+        if self.newer_defaults:
+            graph["defaults"] = {**self.newer_defaults, **(graph.get("defaults") or {})}
         return for_this_process(graph) if self.is_local else graph
+
+    def for_any_cluster(self, send: Callable[[], T]) -> T:
+        try:
+            return send()
+        except (ConflictError, InvalidError) as error:
+            is_unknown = any(fault.path.endswith("defaults.attachments") for fault in error.faults)
+            if not is_unknown and error.kind != "feature-level-too-low":
+                raise
+        self.newer_defaults = {}
+        return send()
 
     @contextmanager
     def explaining_size(self) -> Iterator[None]:

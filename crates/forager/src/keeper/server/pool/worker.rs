@@ -12,6 +12,7 @@ use crate::keeper::server::call::{Call, WorkerKind};
 use crate::keeper::server::stop::Stopper;
 use crate::process::ProcessMark;
 
+#[expect(clippy::struct_excessive_bools, reason = "they change independently")]
 pub(super) struct Worker {
     pub(super) kind: Arc<WorkerKind>,
     pub(super) stopper: Stopper,
@@ -21,6 +22,8 @@ pub(super) struct Worker {
     pub(super) is_ready: bool,
     /// Whether the request of `call` was queued for the ready worker. Known only if the call reports its start at once.
     pub(super) is_request_queued: bool,
+    /// Whether the reply to `call` has attachments.
+    pub(super) has_attached: bool,
     /// When the worker last became busy or idle.
     pub(super) since: Duration,
     /// `None` once the worker is retired. It then exits after its current attempt.
@@ -42,6 +45,7 @@ impl Worker {
             process: None,
             is_ready: false,
             is_request_queued: false,
+            has_attached: false,
             since: now,
             inbox: Some(inbox),
             call: Some(Arc::clone(first)),
@@ -73,7 +77,7 @@ impl Worker {
         // If the worker has just died, its exit returns the call to the queue.
         let _ = self.inbox.as_ref().map(|inbox| inbox.try_send(Arc::clone(call)));
         (self.call, self.since, self.is_process_reported) = (Some(Arc::clone(call)), now, false);
-        self.is_request_queued = false;
+        (self.is_request_queued, self.has_attached) = (false, false);
     }
 
     /// Ends the current attempt, and returns it.
@@ -93,7 +97,7 @@ impl Worker {
     pub(super) fn take_process_report(&mut self, now: Duration) -> Option<(AttemptRef, ProcessMark)> {
         let call = self.call.as_ref().filter(|_| !self.is_process_reported)?;
         let is_due = if call.reports_start { self.is_request_queued } else { now >= self.since + START_REPORT_DELAY };
-        let report = self.attempt().zip(self.process).filter(|_| is_due);
+        let report = self.attempt().zip(self.process).filter(|_| is_due || self.has_attached);
         self.is_process_reported |= report.is_some();
         report
     }

@@ -38,6 +38,8 @@ pub(in crate::keeper::server) enum WorkerEvent {
     Ready,
     /// The request of an attempt that reports its start at once is queued, and is written next.
     RequestQueued,
+    /// The reply has attachments. The forager needs the worker's process to see whether that keeps them open.
+    Attached,
     /// The attempt has ended with all processes that it started, and the worker lives on.
     Replied(Ended),
     /// None of the worker's processes remains. This is the last event.

@@ -1,13 +1,14 @@
 //! A snapshot of one graph, from which handlers build views without holding the state lock.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::sync::Arc;
 
 use antfarm_api::view;
-use antfarm_api::views::{CountsView, Graph, JsonText, MaskedResults, Node, OutputsView, Trouble};
+use antfarm_api::views::{CountsView, Graph, JsonText, MaskedResults, Node, OutputsView, Trouble, WarningView};
 use antfarm_model::document::{arguments_as_written, command_as_written};
 use antfarm_model::{Dependency, ForagerNo, InstanceName, LogIndex, Name, NodeNo, SHELL_TOOL, failure_cause};
+use antfarm_protocol::session::Details;
 use antfarm_scheduler::{Ending, FailureKind, GraphRecord, Instance, InstanceId, InstanceState, Pending, Stage, State};
 
 use crate::api::Api;
@@ -328,6 +329,19 @@ impl GraphSnapshot {
         let count = self.graph.masked_results();
         let masked = self.instances().filter(|(_, one)| one.has_masked_result()).take(count.min(MAX_LISTED));
         (count > 0).then(|| MaskedResults { count, first: masked.map(|(node_ref, _)| self.name(node_ref)).collect() })
+    }
+
+    /// Empty until the graph has finished, because it visits every instance.
+    pub(crate) fn worker_warnings(&self) -> Vec<WarningView> {
+        let instances = self.instances().take_while(|_| self.graph.finished_at.is_some());
+        let warnings = instances.filter_map(|(node_ref, one)| {
+            let json = one.observed(one.closed.last()?.fence)?.details.as_deref()?;
+            let details = json.contains(r#""warning":"#).then(|| serde_json::from_str::<Details>(json).ok())??;
+            Some((node_ref, details.warning?))
+        });
+        let mut seen = BTreeSet::new();
+        let distinct = warnings.filter(|(_, message)| seen.insert(message.clone())).take(MAX_LISTED);
+        distinct.map(|(node_ref, message)| WarningView { path: self.name(node_ref), message }).collect()
     }
 
     pub(crate) fn graph_view(&self) -> Graph {

@@ -72,7 +72,7 @@ frozen! {
 
 frozen! {
     struct SubGraphV3 for SubGraph { document: Arc<str>, tools: Vec<Name>, imports: Vec<(Name, u32)>, uses_store: bool }
-    except needs_level_4
+    except needs_level_4, may_attach
 }
 
 frozen! {

@@ -30,6 +30,8 @@ frozen! {
         secrets: SecretNames,
         keep_on_failure: Vec<antfarm_model::FilePattern>,
         read_only_inputs: bool,
+        attachments: bool,
+        fresh_workers: bool,
     }
 }
 
@@ -42,5 +44,6 @@ frozen! {
         imports: Vec<(Name, u32)>,
         uses_store: bool,
         needs_level_4: bool,
+        may_attach: bool,
     }
 }

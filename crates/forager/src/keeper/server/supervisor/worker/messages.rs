@@ -5,6 +5,7 @@ mod fuzz;
 
 use std::path::Path;
 
+use antfarm_model::Attacher;
 use serde::{Deserialize, Deserializer, Serializer};
 use serde_json::value::RawValue;
 
@@ -17,6 +18,7 @@ pub(super) struct Reply<'a> {
     /// The result as JSON, or the failure.
     pub(super) result: Result<&'a str, Failure>,
     pub(super) retire: bool,
+    pub(super) warning: Option<String>,
 }
 
 #[derive(Debug, PartialEq, Eq)]
@@ -55,10 +57,19 @@ struct Line<'a> {
     status: Option<i32>,
     retry: Option<bool>,
     retire: Option<bool>,
+    #[serde(borrow)]
+    warning: Option<&'a RawValue>,
 }
 
-/// Encodes a request with its line ending. `args` must be valid JSON.
-pub(super) fn request(id: u64, args: &str, dir: &Path, variables: &[(String, String)]) -> Vec<u8> {
+/// Encodes a request with its line ending. `args` must be valid JSON. `attach` is set if the worker may attach files,
+/// and has the limit on the result.
+pub(super) fn request(
+    id: u64,
+    args: &str,
+    dir: &Path,
+    variables: &[(String, String)],
+    attach: Option<(Attacher, u64)>,
+) -> Vec<u8> {
     let mut line = Vec::with_capacity(args.len() + ENVELOPE_BYTES);
     line.extend_from_slice(format!(r#"{{"id":{id},"args":"#).as_bytes());
     // In valid JSON, a line ending can only be white space.
@@ -68,6 +79,11 @@ pub(super) fn request(id: u64, args: &str, dir: &Path, variables: &[(String, Str
     line.extend_from_slice(br#","env":"#);
     let variables = variables.iter().map(|(name, value)| (name, value));
     serde_json::Serializer::new(&mut line).collect_map(variables).expect("strings can be written to memory");
+    if let Some((attacher, result_bytes)) = attach {
+        line.extend_from_slice(
+            format!(r#","attach":"{}","result_bytes":{result_bytes}"#, attacher.prefix()).as_bytes(),
+        );
+    }
     line.extend_from_slice(b"}\n");
     line
 }
@@ -91,7 +107,9 @@ pub(super) fn reply(line: &[u8], id: u64) -> Result<Reply<'_>, Violation> {
         }
         (Some(_), _) => return Err(Violation::Status),
     };
-    Ok(Reply { result, retire: line.retire.unwrap_or(false) })
+    // A worker that was written against a release may use this field for a value of another type.
+    let warning = line.warning.and_then(|json| serde_json::from_str(json.get()).ok());
+    Ok(Reply { result, retire: line.retire.unwrap_or(false), warning })
 }
 
 pub(super) fn is_json(text: &[u8]) -> bool {

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use antfarm_files::{Filter, select};
 use antfarm_model::OutputFormat;
+use antfarm_protocol::session::Details;
 
 use super::link::{MAX_LINE_BYTES, Received};
 use super::messages::{self, Failure, Reply, Violation};
@@ -16,6 +17,9 @@ use crate::keeper::server::supervisor::pipes::{Captured, Output};
 
 /// The limit on a worker's error message, which leaves room for the end of the log in the failure's message.
 const MAX_ERROR_BYTES: usize = 3 << 10;
+
+/// The limit on a worker's warning. All details of an attempt must fit into 1 KiB of JSON.
+const MAX_WARNING_BYTES: usize = 400;
 
 /// The keeper lists at most this many outputs. With more, it kills the worker, and the forager still stores them.
 const MAX_CHECKED_OUTPUTS: usize = 100_000;
@@ -41,7 +45,7 @@ pub(super) fn of_reply(received: Received, id: u64, call: &Call, secrets: &Secre
         Received::TooLong => return Some((Ended { too_large: true, ..report(WorkerEnd::Result) }, false)),
         Received::Closed => return None,
     };
-    let Reply { result, retire } = match messages::reply(&line, id) {
+    let Reply { result, retire, warning } = match messages::reply(&line, id) {
         Ok(reply) => reply,
         Err(violation) => return Some((report(WorkerEnd::Unanswered(describe(&violation, &line, secrets))), false)),
     };
@@ -58,7 +62,12 @@ pub(super) fn of_reply(received: Received, id: u64, call: &Call, secrets: &Secre
             (report(WorkerEnd::Error { message: shown(message.as_bytes(), secrets), status, retry }), false)
         }
     };
-    Some((report, !retire && (is_success || !call.details.kills_on_failure)))
+    let details = warning.filter(|text| !text.is_empty()).map(|text| {
+        let text = shown(text.as_bytes(), secrets);
+        let line = text[..text.floor_char_boundary(MAX_WARNING_BYTES)].replace(char::is_control, " ");
+        Box::new(Details { warning: Some(line), ..Details::default() })
+    });
+    Some((Ended { details, ..report }, !retire && (is_success || !call.details.kills_on_failure)))
 }
 
 /// Whether the forager will find the attempt's outputs. It looks for them only after the worker is free again.

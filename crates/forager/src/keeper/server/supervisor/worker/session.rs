@@ -1,6 +1,7 @@
 //! Passes attempts to a running worker, one at a time, until the worker must end.
 
 use std::convert::Infallible;
+use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -11,6 +12,7 @@ use super::link::{Link, Received};
 use super::usage::Usage;
 use super::{WorkerEvent, messages, outcome};
 use crate::attempt::{Ended, Exit, StopCause};
+use crate::files::adopt_directory;
 use crate::keeper::Deadlines;
 use crate::keeper::server::call::Call;
 use crate::keeper::server::stop::Stopper;
@@ -113,7 +115,8 @@ impl<'a> Session<'a> {
             self.dir.insert(taken).path()
         };
         self.meter.program().begin_call(dir);
-        self.link.send(messages::request(self.id, &call.args, dir, &call.details.variables));
+        let attach = call.details.attach_in.as_ref().map(|_| (call.attempt.attacher(), call.result_bytes));
+        self.link.send(messages::request(self.id, &call.args, dir, &call.details.variables, attach));
         if call.reports_start {
             let queued = (self.name, Report::Worker(WorkerEvent::RequestQueued));
             self.context.reports.send(queued).await.map_err(|_| Ending::Kill)?;
@@ -135,7 +138,13 @@ impl<'a> Session<'a> {
         if self.meter.must_kill() {
             return Err(Ending::Kill);
         }
-        self.release_dir().await;
+        let (call, report) = self.call.clone().zip(self.report.as_ref()).expect("the worker has replied to a call");
+        let target = call.attachments_of(report);
+        if target.is_some() {
+            let attached = (self.name, Report::Worker(WorkerEvent::Attached));
+            self.context.reports.send(attached).await.map_err(|_| Ending::Kill)?;
+        }
+        self.release_dir(target.map(|target| (target, &*call))).await;
         // Nothing is awaited between taking the report and sending it, so the worker's exit cannot lose it.
         let permit = self.context.reports.reserve().await.map_err(|_| Ending::Kill)?;
         let (_, report) = self.call.take().zip(self.report.take()).expect("the worker has replied to a call");
@@ -170,10 +179,15 @@ impl<'a> Session<'a> {
         self.stopper.schedule().interruption(self.context.env.boot_time())
     }
 
-    async fn release_dir(&mut self) {
-        if let Some(dir) = self.dir.take() {
-            self.context.work_dirs.release(dir).await;
+    /// If the attempt has attachments, its directory becomes the private one from which the forager stores them.
+    async fn release_dir(&mut self, target: Option<(&Path, &Call)>) {
+        let Some(dir) = self.dir.take() else { return };
+        if let Some((target, call)) = target {
+            let Err(error) = adopt_directory(dir.path(), target) else { return };
+            let line = format!("antfarm: cannot move the attachments to {}: {error}\n", target.display());
+            call.log.send_modify(|log| log.push(line.as_bytes()));
         }
+        self.context.work_dirs.release(dir).await;
     }
 
     /// Returns the worker's last event, once none of its processes remains.
@@ -182,8 +196,10 @@ impl<'a> Session<'a> {
         let is_delivered = self.link.is_delivered();
         // A worker's first attempt is never passed on, so an attempt starts at most one worker.
         let call = self.call.take().filter(|_| is_delivered || self.id == 1);
-        let report = call.map(|call| self.last_report(&call, last, is_delivered));
-        self.release_dir().await;
+        let report = call.as_ref().map(|call| self.last_report(call, last, is_delivered));
+        let target =
+            call.as_deref().zip(report.as_ref()).and_then(|(call, end)| call.attachments_of(end).zip(Some(call)));
+        self.release_dir(target).await;
         let crashed = !is_delivered && report.as_ref().is_some_and(|report| report.stopped.is_none());
         WorkerEvent::Exited { report, crashed }
     }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use antfarm_api::views::OutputsView;
-use antfarm_model::{Fence, Outputs};
+use antfarm_model::{Attacher, Fence, Outputs};
 use antfarm_protocol::StoreStatus;
 use antfarm_protocol::session::Details;
 use antfarm_scheduler::{AttemptId, InstanceId, InstanceState, State};
@@ -43,7 +43,10 @@ impl Selection {
             let total = OutputsView { files: kept.files.into(), bytes: kept.bytes };
             return Ok(Self { api, snapshot, node_ref, kept: Some(kept), total, without_files: 0 });
         }
-        let node_ref = snapshot.node_ref(node)?;
+        let node_ref = match Attacher::of(node) {
+            Some(attacher) => attaching_instance(&snapshot, attacher, node)?,
+            None => snapshot.node_ref(node)?,
+        };
         let (totals, version) = (&api.listings.totals, Version::of(&snapshot.graph, node_ref.node));
         let counted = if node_ref.index.is_some() {
             count(&snapshot, node_ref)
@@ -164,6 +167,14 @@ impl GraphSnapshot {
     }
 }
 
+/// The instance whose files include the attachment `name`.
+fn attaching_instance(snapshot: &GraphSnapshot, attacher: Attacher, name: &str) -> Result<NodeRef, Problem> {
+    let (id, _) = snapshot.graph.attached_by(attacher).ok_or_else(|| {
+        Problem::conflict(format!("no node has the attachment {name} any more; read the result that names it again"))
+    })?;
+    Ok(NodeRef { node: id.node, index: Some(id.index) })
+}
+
 /// `attempt` is a fencing token, or `failed` for the instance's latest failure.
 fn kept_files(snapshot: &GraphSnapshot, node: &str, attempt: &str) -> Result<(NodeRef, Outputs), Problem> {
     let id = snapshot.instance_id(node)?;
@@ -193,12 +204,12 @@ fn count(snapshot: &GraphSnapshot, node_ref: NodeRef) -> Result<Total, Problem> 
             "{name} has no outputs; for the files that a failed attempt has kept, add --failed, or in a URL, @failed"
         )));
     }
-    if !is_parent && !graph.shape().has_outputs_at(node_ref.node) {
-        return Err(Problem::conflict(format!("{name} has no files: its node declares no `outputs`")));
-    }
     if let Some(total) = snapshot.outputs(node_ref) {
         let has_none = |index: &u32| graph.producer(node_ref.node, *index).is_none_or(|one| one.outputs().is_none());
         return Ok((total, snapshot.indexes(node_ref).filter(has_none).map(|_| 1).sum()));
+    }
+    if !is_parent && !graph.shape().has_outputs_at(node_ref.node) {
+        return Err(Problem::conflict(format!("{name} has no files: its node declares no `outputs`")));
     }
     match snapshot.states(node_ref).0 {
         InstanceState::Succeeded if graph.lacks_items(node_ref.node) => Ok((OutputsView::default(), 0)),

@@ -29,8 +29,11 @@ pub(crate) fn steps() -> Vec<Step> {
             heading.clone_into(&mut section);
         }
         let Some(language) = line.strip_prefix("```") else { continue };
-        assert_eq!(language, "sh", "every block of docs/deploy.md is run");
         let block: Vec<&str> = lines.by_ref().take_while(|line| *line != "```").collect();
+        if language == "text" {
+            continue; // a command's output
+        }
+        assert_eq!(language, "sh", "every other block of docs/deploy.md is run");
         steps.push(Step { section: section.clone(), lines: format!("{}\n", block.join("\n")) });
     }
     steps

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import ast
 import dataclasses
 import inspect
 import sys
@@ -11,7 +12,7 @@ from enum import Enum
 from functools import lru_cache
 from pathlib import Path, PurePath
 from types import NoneType, SimpleNamespace, UnionType
-from typing import Any, Union, get_args, get_origin, get_type_hints
+from typing import Annotated, Any, ForwardRef, Union, get_args, get_origin, get_type_hints
 
 SEQUENCES = (list, abc.Sequence, abc.Iterable, abc.Collection)
 MAPPINGS = (dict, abc.Mapping)
@@ -22,16 +23,44 @@ AS_IT_IS, ANNOTATED, IN_PARTS = "as it is", "annotated", "in parts"
 
 @lru_cache(maxsize=1024)
 def hints_of(definition: Any) -> dict[str, Any]:
-    """The annotations of a function or class. One that cannot be evaluated, as under TYPE_CHECKING, is Any."""
+    """The annotations of a function or class. A part that cannot be evaluated, as under TYPE_CHECKING, is Any."""
     hints: dict[str, Any] = {}
     for owner in reversed(definition.__mro__) if isinstance(definition, type) else [inspect.unwrap(definition)]:
         known = {"Path": Path} | getattr(sys.modules.get(owner.__module__), "__dict__", {})
-        for name, hint in inspect.get_annotations(owner).items():
-            try:
-                hints |= get_type_hints(SimpleNamespace(__annotations__={name: hint}), known)
-            except (NameError, AttributeError, TypeError, SyntaxError):
-                hints[name] = Any
+        hints |= {name: evaluate(hint, known) for name, hint in inspect.get_annotations(owner).items()}
     return hints
+
+
+def evaluate(hint: Any, known: dict[str, Any]) -> Any:
+    """With an unknown `Local`, `tuple[Local, int]` gives `tuple[Any, int]`."""
+    if hint in (..., "..."):
+        return ...
+    with suppress(NameError, AttributeError, TypeError, SyntaxError):
+        return get_type_hints(SimpleNamespace(__annotations__={"hint": hint}), known)["hint"]
+    with suppress(TypeError, SyntaxError):
+        origin, arguments = split(hint, known)
+        parts = tuple(evaluate(argument, known) for argument in arguments)
+        if origin is not Any and parts:
+            return parts[0] if origin is Annotated else origin[parts if len(parts) > 1 else parts[0]]
+    return Any
+
+
+def split(hint: Any, known: dict[str, Any]) -> tuple[Any, abc.Sequence[Any]]:
+    """The generic type and the unevaluated arguments of an annotation, which may be text."""
+    text = hint.__forward_arg__ if isinstance(hint, ForwardRef) else hint
+    if not isinstance(text, str):
+        return Union if isinstance(hint, UnionType) else get_origin(hint), get_args(hint)
+    match ast.parse(text, mode="eval").body:
+        case ast.Constant(value=str(quoted)):
+            return split(quoted, known)
+        case ast.BinOp(left, ast.BitOr(), right):
+            return Union, [ast.unparse(left), ast.unparse(right)]
+        case ast.Subscript(generic, inside):
+            # `get_type_hints` refuses a bare `Optional`.
+            with suppress(NameError, AttributeError):
+                origin = eval(ast.unparse(generic), known)
+                return origin, [ast.unparse(one) for one in getattr(inside, "elts", [inside])]
+    return Any, ()
 
 
 def fields_of(hint: Any) -> dict[str, Any]:

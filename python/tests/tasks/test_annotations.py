@@ -27,7 +27,7 @@ if TYPE_CHECKING:
         ("Annotated[tuple[Missing, int], missing(1)]", tuple[Any, int]),
         ("'list[Missing]'", list[Any]),
         (tuple["Missing", int] | None, tuple[Any, int] | None),  # noqa: F821
-        (Optional["tuple[Missing, int]"], tuple[Any, int] | None),  # noqa: F821, UP045
+        (Optional["tuple[Missing, int]"], tuple[Any, int] | None),  # noqa: F821
         ("Missing[tuple[int, int]]", Any),
         ("a pair of numbers", Any),
     ],

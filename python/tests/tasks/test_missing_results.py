@@ -54,6 +54,14 @@ def test_an_early_result_is_none_once_its_node_is_skipped_or_optional_and_failed
             assert run.result(handles, early=True) == expected
 
 
+def test_an_early_result_may_be_larger_than_a_response():
+    texts = [f"{number:060000}" for number in range(150)]
+    with Graph("large") as graph:
+        mapped = same.map(texts)
+    with held(graph) as run:
+        assert run.result(mapped, early=True) == texts
+
+
 def test_an_early_result_raises_the_failure_that_it_depends_on_at_once(tmp_path):
     with Graph("failures", on_failure="continue") as graph:
         first, second = divide(1, 0), divide(2, 0)

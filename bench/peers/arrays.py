@@ -37,6 +37,7 @@ from .ray import CPUS, start_ray
 from .timing import Result
 
 TASKS: list[Any] = [task(function, effects="pure") for function in (generate_file, add_one_to_file, element_of_file)]
+VALUE_TASKS: list[Any] = [task(function, effects="pure") for function in (generate, add_one, element)]
 LIST_TASKS: list[Any] = [task(each, effects="pure") for each in (generate_list, add_one_to_list, element_of_list)]
 # The three functions of a workload: the first of a chain, a step, and a reader.
 Functions = Sequence[Callable[..., Any]]
@@ -89,6 +90,8 @@ def measure(options: Namespace) -> Result:
             contenders: dict[str, Contender] = {
                 "copies": partial(on_antfarm, cluster.client, False),
                 "options": partial(on_antfarm, cluster.client, True),
+                "values": partial(on_antfarm_with_values, cluster.client, True),
+                "fresh_values": partial(on_antfarm_with_values, cluster.client, False),
                 "ray": lambda workload, seeds: list(ray.get(workload.calls(remote, seeds))),
                 "bare": partial(on_pool, pool, bare_chain),
                 "bare_files": partial(on_pool, pool, bare_file_chain),
@@ -97,21 +100,27 @@ def measure(options: Namespace) -> Result:
             for name in WORKLOADS if options.measurement == "all" else [options.measurement]:
                 before = moved_bytes(cluster.client)
                 summary = compare(WORKLOADS[name], contenders, options.runs)
-                share = (moved_bytes(cluster.client) - before) / input_bytes(WORKLOADS[name], options.runs + 1)
+                share = (moved_bytes(cluster.client) - before) / input_bytes(WORKLOADS[name], 3 * (options.runs + 1))
                 result[name] = {**summary, "moved_share": round(share, 2)}
         ray.shutdown()
     return result
 
 
 def on_antfarm(client: Client, has_options: bool, workload: Workload, seeds: list[int]) -> list[float]:
-    with Graph("arrays", defaults={"read_only_inputs": has_options, "near_inputs": has_options}) as graph:
+    with Graph("arrays", share_workers=True, defaults={"read_only_inputs": has_options, "near_inputs": has_options}) as graph:
         ends = workload.calls(TASKS, seeds)
+    return graph.run(client=client, progress=False).result(ends)
+
+
+def on_antfarm_with_values(client: Client, share_workers: bool, workload: Workload, seeds: list[int]) -> list[float]:
+    with Graph("arrays", share_workers=share_workers) as graph:
+        ends = workload.calls(VALUE_TASKS, seeds)
     return graph.run(client=client, progress=False).result(ends)
 
 
 def on_antfarm_without_files(client: Client, workload: Workload, seeds: list[int]) -> list[float]:
     """The same graph, whose results hold only the elements that the readers need."""
-    with Graph("arrays") as graph:
+    with Graph("arrays", share_workers=True) as graph:
         ends = replace(workload, array_bytes=8 * workload.readers).calls(LIST_TASKS, seeds)
     return graph.run(client=client, progress=False).result(ends)
 

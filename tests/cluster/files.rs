@@ -1,5 +1,6 @@
 //! Code and files reach foragers that share no file system, through the queens and a real S3 server.
 
+mod attachments;
 mod backup_files;
 mod backups;
 mod bundles;

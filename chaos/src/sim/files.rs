@@ -1,6 +1,8 @@
 //! The feature Files: an object store, a real directory for each forager, and the operators that use them.
 
 mod archive;
+#[cfg(test)]
+pub(super) mod attachments;
 mod backups;
 mod copies;
 mod directory;

@@ -58,6 +58,10 @@ impl ProgramSimulator for Programs {
             // Use the last argument as the program's name, because a shell command is passed as its shell's last
             // argument.
             let name = call.command.last().map_or("", String::as_str);
+            #[cfg(test)]
+            if name == super::files::attachments::PROGRAM {
+                return super::files::attachments::run(&call).await;
+            }
             let Some(program) = Program::named(name) else {
                 return ProgramEnd { code: 127, output: String::new() };
             };

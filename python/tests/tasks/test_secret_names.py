@@ -19,7 +19,7 @@ def test_tasks_and_defaults_name_their_secrets():
         add_twice.options(name="inner", defaults={"secrets": {"C"}})(1, 2)
     document = graph._prepare(None).graph()
     nodes = document["nodes"]
-    assert document["defaults"] == {"secrets": ["TOKEN"]}
+    assert document["defaults"]["secrets"] == ["TOKEN"]
     assert [nodes[name].get("secrets") for name in ("inherits", "own", "without")] == [None, ["A", "B"], []]
     assert nodes["inner"]["graph"]["defaults"] == {"secrets": ["C"]}
 

@@ -143,7 +143,7 @@ def test_a_failure_shows_the_traceback_and_keeps_other_results():
 
 @pytest.mark.parametrize(("how", "message"), [("crash", "status 9"), ("large", "result_bytes")])
 def test_a_failure_without_a_traceback_names_its_cause(how, message):
-    with Graph("failing") as graph:
+    with Graph("failing", defaults={"attachments": False}) as graph:
         steps.misbehave(how)
     with pytest.raises(RunFailed, match=message):
         graph.run()

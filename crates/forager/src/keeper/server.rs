@@ -311,7 +311,9 @@ impl Server {
         // A simulation runs a persistent attempt as a program of its own.
         if let Some(worker) = worker {
             let dir = worker.dir.map(|dir| ("PWD".to_owned(), dir.display().to_string()));
-            start.environment.extend(worker.variables.into_iter().chain(dir));
+            let attach = worker.attach_in.map(|dir| dir.join(start.attempt.attacher().prefix()));
+            let attach = attach.map(|prefix| ("ANTFARM_ATTACH".to_owned(), prefix.display().to_string()));
+            start.environment.extend(worker.variables.into_iter().chain(dir).chain(attach));
         }
         self.launcher.export_allocation(&mut start);
         let (env, reports, deadlines) = (self.env.clone(), self.reports.clone(), entry.stopper.watch());

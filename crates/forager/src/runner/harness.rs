@@ -105,6 +105,7 @@ impl Harness {
         }
         self.runner.keeper.set_lease(Deadlines::NEVER);
         let job = Job {
+            attach_in: None,
             assign: Arc::new(assign),
             directory: None,
             bundle: None,

@@ -1,5 +1,6 @@
 //! Bundles, inputs and outputs in the replicated state, from feature level 3. This file holds their fixture.
 
+mod attachments;
 mod backups;
 mod bundles;
 mod expiry;

@@ -181,6 +181,8 @@ pub(in crate::keeper) fn full_start() -> Start {
             cgroup: Some("/c".into()),
         })),
         worker: Some(Box::new(WorkerCall {
+            attach_in: None,
+            only_for: None,
             tool: Some(name("t")),
             bundle: Some(WorkerBundle { digest: [0x11; 32], archive: "/a".into() }),
             variables: vec![("e".into(), "f".into())],

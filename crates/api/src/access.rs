@@ -57,6 +57,7 @@ impl Operation {
             | Self::ShowDrill
             | Self::ListDrills
             | Self::ReadBundle
+            | Self::ShowDatasets
             | Self::ListFiles
             | Self::ReadFile
             | Self::ReadFiles
@@ -80,6 +81,8 @@ impl Operation {
             | Self::RerunSchedule
             | Self::PutBundle
             | Self::KeepBundle
+            | Self::PutDataset
+            | Self::PutDatasetBlock
             | Self::ApproveNode
             | Self::RejectNode
             | Self::DecideNode => Access::Token(TokenRole::Submit),

@@ -152,6 +152,9 @@ fn describe(operation: Operation, op: &mut Builder<'_>) {
         O::Scrub => op.json::<views::Scrubbed>(),
         O::HealFault => op.empty("204", "No fault of this drill is active."),
         O::PutBundle => op.body_as(BYTES, &json!({})).json::<views::BundleView>().or_created(),
+        O::ShowDatasets => op.query::<CommonQuery>().json::<views::Datasets>(),
+        O::PutDataset => op.body_as("application/json", &listing_schema()).json::<views::Dataset>(),
+        O::PutDatasetBlock => op.body_as(BYTES, &json!({})).empty("204", "The store has the block."),
         O::KeepBundle => op.json::<views::BundleView>(),
         O::ListFiles => op.page().json::<views::FilePage>(),
         O::ReadFile => op.query::<crate::requests::FileQuery>().query::<CommonQuery>().content(BYTES, &json!({})),
@@ -220,6 +223,26 @@ fn schedule_body<'a, 'b>(op: &'a mut Builder<'b>) -> &'a mut Builder<'b> {
 }
 
 /// The schema of a manifest in a request, where the name is optional and unknown fields are forbidden.
+fn listing_schema() -> Value {
+    let (digest, text) = (json!({"type": "string", "pattern": "^[0-9a-f]{64}$"}), json!({"type": "string"}));
+    let number = json!({"type": "integer", "minimum": 0});
+    let object = |properties: Value| {
+        let required: Vec<_> = properties.as_object().into_iter().flat_map(|it| it.keys().cloned()).collect();
+        json!({"type": "object", "required": required, "properties": properties})
+    };
+    let entry = json!({"oneOf": [
+        object(json!({"file": object(json!({"path": text, "mode": number, "size": number, "digest": digest}))})),
+        object(json!({"directory": object(json!({"path": text, "mode": number}))})),
+        object(json!({"link": object(json!({"path": text, "target": text}))})),
+    ]});
+    let blocks = "The BLAKE3 digest of every 8 MiB of the files, which are concatenated in the order of `entries`.";
+    object(json!({
+        "version": {"const": 1},
+        "blocks": {"type": "array", "items": digest, "description": blocks},
+        "entries": {"type": "array", "items": entry, "description": "Sorted by the bytes of their paths."},
+    }))
+}
+
 fn manifest_body() -> Value {
     let mut schema = json!(<views::ToolDefinition as utoipa::PartialSchema>::schema());
     schema["required"].as_array_mut().expect("a manifest has required fields").retain(|field| field != "name");

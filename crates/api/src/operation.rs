@@ -233,4 +233,10 @@ operations! {
     ReleaseFiles: POST "/v1/store/held/release",
     /// Looks in the store for outputs that the automatic backup with this index refers to; it changes nothing.
     CheckBackupFiles: POST "/v1/cluster/backups/{id}/check",
+    /// Returns the number and size of the datasets, and the size limit of one.
+    ShowDatasets: GET "/v1/datasets",
+    /// Begins, continues or keeps the dataset with this listing, and returns the blocks that the store lacks.
+    PutDataset: POST "/v1/datasets",
+    /// Stores one block of a dataset, if it matches the listing.
+    PutDatasetBlock: PUT "/v1/datasets/{digest}/blocks/{number}",
 }

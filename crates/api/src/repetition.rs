@@ -20,9 +20,9 @@ impl Operation {
     /// Whether the cluster deduplicates this operation by its [`RequestKey`](crate::RequestKey).
     ///
     /// True for every write, with these exceptions. Injecting and healing drill faults affect only one queen, must work
-    /// without a quorum, and are deduplicated by their fault number. Storing and keeping a bundle must postpone its
-    /// expiry each time, and are deduplicated by its digest. A scrub and the check of a backup change no state. Nothing
-    /// undoes the acceptance of a cluster, or the release of the files of the graphs that a request names.
+    /// without a quorum, and are deduplicated by their fault number. Storing and keeping a bundle or a dataset must
+    /// postpone its expiry each time, and are deduplicated by its digest. A scrub and the check of a backup change no
+    /// state. Nothing undoes the acceptance of a cluster, or the release of the files of the graphs that a request names.
     pub fn takes_request_key(self) -> bool {
         self.method() != Method::GET
             && !matches!(
@@ -35,6 +35,8 @@ impl Operation {
                     | Self::ReleaseFiles
                     | Self::PutBundle
                     | Self::KeepBundle
+                    | Self::PutDataset
+                    | Self::PutDatasetBlock
             )
     }
 

@@ -3,6 +3,7 @@
 pub(crate) mod body;
 pub(crate) mod bundle;
 pub(crate) mod conversion_args;
+pub(crate) mod datasets;
 pub(crate) mod error_positions;
 pub(crate) mod graph_file;
 pub(crate) mod home;

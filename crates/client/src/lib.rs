@@ -8,6 +8,7 @@
 mod address;
 mod answer;
 mod archive;
+mod datasets;
 mod backup;
 mod batches;
 mod bundles;

@@ -1,5 +1,6 @@
 //! A graph's `files` as one canonical archive.
 
+mod datasets;
 mod canonical;
 mod pack;
 mod read;
@@ -14,6 +15,7 @@ use antfarm_model::{ContentDigest, FilePath};
 use sha2::{Digest, Sha256};
 
 use crate::{Entry, EntryKind, PlaceError, Placer};
+pub use datasets::InvalidDatasets;
 pub use pack::PackError;
 pub use read::BundleError;
 
@@ -52,13 +54,13 @@ impl Bundle {
 
     /// The paths of the files, links and empty directories, in order.
     pub fn paths(&self) -> impl Iterator<Item = &FilePath> {
-        self.entries.iter().map(|(entry, _)| &entry.path)
+        self.own_entries().map(|(entry, _)| &entry.path)
     }
 
     /// The paths that only one of the bundles has, or at which they differ, in order.
     pub fn differences<'a>(old: Option<&'a Self>, new: Option<&'a Self>) -> BTreeSet<&'a FilePath> {
         let [old, new] = [old, new].map(|bundle| {
-            let entries = bundle.into_iter().flat_map(|it| it.entries.iter().map(move |entry| (it, entry)));
+            let entries = bundle.into_iter().flat_map(|it| it.own_entries().map(move |entry| (it, entry)));
             let entries =
                 entries.map(|(it, (entry, content))| (&entry.path, (&entry.kind, &it.archive[content.clone()])));
             entries.collect::<BTreeMap<_, _>>()
@@ -68,13 +70,13 @@ impl Bundle {
 
     /// The number of regular files.
     pub fn file_count(&self) -> u32 {
-        let files = self.entries.iter().filter(|(entry, _)| matches!(entry.kind, EntryKind::File { .. }));
+        let files = self.own_entries().filter(|(entry, _)| matches!(entry.kind, EntryKind::File { .. }));
         files.count().try_into().unwrap_or(u32::MAX)
     }
 
     /// Writes all entries. After an error, the earlier ones remain.
     pub fn unpack(&self, placer: &mut Placer) -> Result<(), PlaceError> {
-        self.entries.iter().try_for_each(|(Entry { path, kind }, content)| match kind {
+        self.own_entries().try_for_each(|(Entry { path, kind }, content)| match kind {
             EntryKind::Directory { mode } => placer.directory(path, *mode),
             EntryKind::Link { target } => placer.link(path, target),
             EntryKind::File { mode, .. } => {
@@ -82,6 +84,11 @@ impl Bundle {
                 written.map_err(|cause| PlaceError::io(path.as_str(), cause))
             }
         })
+    }
+
+    /// The entries other than the list of datasets, which is only for the queens.
+    fn own_entries(&self) -> impl Iterator<Item = &(Entry, Range<usize>)> {
+        self.entries.iter().filter(|(entry, _)| !datasets::is_list(entry))
     }
 }
 

@@ -8,7 +8,7 @@ mod entry;
 mod place;
 mod select;
 
-pub use bundle::{Bundle, BundleError, PackError, bundle_digest};
+pub use bundle::{Bundle, BundleError, InvalidDatasets, PackError, bundle_digest};
 pub use directory::{is_transient, move_file, open_file};
 pub use entry::{Entry, EntryKind, UnsafeEntry, check_entries};
 pub use place::{PlaceError, Placer};

@@ -3,7 +3,7 @@
 use sha2::{Digest, Sha256};
 
 use crate::{
-    Action, Approval, Dependency, FilePath, ForEach, GraphDefinition, Input, NodeDefinition, NodeFiles, NodeOptions,
+    Action, Approval, DatasetInput, Dependency, FilePath, ForEach, GraphDefinition, Input, NodeDefinition, NodeFiles, NodeOptions,
     OnCancel, OnDeadline, OnFailure, Placeholder, SubGraph, Variable,
 };
 
@@ -13,6 +13,24 @@ impl GraphDefinition {
     /// The encoding must not change: digests are stored and compared between versions. Every part is length-prefixed or
     /// has a fixed length, so no two graphs have the same encoding.
     pub fn digest(&self) -> [u8; 32] {
+        let inner = self.digest_with_launches();
+        if self.nodes.iter().all(|node| node.datasets().is_empty()) {
+            return inner;
+        }
+        let mut encoder = Encoder(Sha256::new_with_prefix(b"antfarm graph 7\n"));
+        encoder.0.update(inner);
+        for node in &self.nodes {
+            encoder.number(node.datasets().len() as u64);
+            for DatasetInput { dataset, path, place } in node.datasets() {
+                encoder.0.update(dataset.0);
+                encoder.optional(path.as_ref().map(FilePath::as_str), Encoder::text);
+                encoder.optional(place.as_ref().map(FilePath::as_str), Encoder::text);
+            }
+        }
+        encoder.0.finalize().into()
+    }
+
+    fn digest_with_launches(&self) -> [u8; 32] {
         let inner = self.digest_with_options();
         let launches = self.nodes.iter().map(|node| Some(&node.options.as_ref()?.launch).filter(|it| !it.is_empty()));
         if launches.clone().all(|launch| launch.is_none()) {
@@ -223,6 +241,7 @@ impl Encoder {
             run,
             launch: _,
             near_inputs,
+            datasets: _,
         } = options;
         self.optional(description.as_deref(), Self::text);
         self.optional(*backoff, |encoder, backoff| {

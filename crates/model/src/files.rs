@@ -1,5 +1,6 @@
 //! The files that travel with a graph: its bundle, and the inputs and outputs of its nodes.
 
+mod dataset;
 mod digest;
 pub(crate) mod glob;
 mod path;
@@ -11,6 +12,7 @@ use std::str::FromStr;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use crate::{Dependency, Fence, GraphNo, NodeNo};
+pub use dataset::{DATASETS_FILE, DatasetInput, DEFAULT_DATASET_BYTES, MAX_DATASETS};
 pub use digest::{ContentDigest, InvalidDigest};
 pub use path::{FilePath, FilePattern, InvalidPath};
 

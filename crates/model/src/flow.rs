@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use crate::{
-    Backoff, CostClass, Dependency, EffectClass, ForEach, GraphDefinition, LaunchOptions, Name, NodeDefinition, NodeNo,
+    DatasetInput, Backoff, CostClass, Dependency, EffectClass, ForEach, GraphDefinition, LaunchOptions, Name, NodeDefinition, NodeNo,
     Resources, SecretNames,
 };
 
@@ -44,6 +44,9 @@ pub struct NodeOptions {
     pub launch: LaunchOptions,
     /// Whether placement prefers the foragers that produced the node's inputs.
     pub near_inputs: bool,
+    /// The `inputs` that name datasets, sorted. A node with `graph` has those of the sub-graph's nodes, without
+    /// paths and places.
+    pub datasets: Vec<DatasetInput>,
 }
 
 /// What a node with `run` states about its own code. For a declared tool, only the operator does.
@@ -182,6 +185,7 @@ impl NodeOptions {
         }
         size_of::<Self>()
             + self.launch.bytes()
+            + self.datasets.iter().map(DatasetInput::bytes).sum::<usize>()
             + self.resources.as_deref().map_or(0, Resources::bytes)
             + texts.iter().map(|text| OVERHEAD + text.len()).sum::<usize>()
     }
@@ -195,12 +199,13 @@ impl GraphDefinition {
             || self.nodes.iter().any(|node| node.options.is_some())
     }
 
-    /// Whether a node or a sub-graph has [`LaunchOptions`], `near_inputs` or `when: any_succeeded`.
+    /// Whether a node or a sub-graph has [`LaunchOptions`], datasets, `near_inputs` or `when: any_succeeded`.
     pub fn needs_level_4(&self) -> bool {
         let mut options = self.nodes.iter().filter_map(|node| node.options.as_deref());
         options.any(|it| {
             !it.launch.is_empty()
                 || it.near_inputs
+                || !it.datasets.is_empty()
                 || it.any_succeeded
                 || it.sub_graph().is_some_and(|graph| graph.needs_level_4)
         })
@@ -212,6 +217,11 @@ impl NodeDefinition {
     pub fn secrets(&self) -> &SecretNames {
         static NONE: SecretNames = SecretNames::NONE;
         self.options.as_ref().map_or(&NONE, |options| &options.launch.secrets)
+    }
+
+    /// The datasets that the node or its sub-graph takes.
+    pub fn datasets(&self) -> &[DatasetInput] {
+        self.options.as_ref().map_or(&[], |options| &options.datasets)
     }
 
     /// Whether the node has `keep_on_failure`.

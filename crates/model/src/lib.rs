@@ -56,6 +56,8 @@ pub use drill_id::{DrillId, InvalidDrillId};
 pub use duration::InvalidSpan;
 pub use fault::Fault;
 pub use feature_level::FeatureLevel;
+#[doc(hidden)]
+pub use files::{DATASETS_FILE, DatasetInput, DEFAULT_DATASET_BYTES, MAX_DATASETS};
 pub use files::{
     ContentDigest, DEFAULT_BUNDLE_BYTES, FilePath, FilePattern, Input, InvalidDigest, InvalidNamespace, InvalidPath,
     MAX_BUNDLE_BYTES, MAX_FILE_PATTERNS, MAX_INPUTS, Namespace, NodeFiles, ObjectKey, Outputs, StoreMarker,

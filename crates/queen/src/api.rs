@@ -17,7 +17,7 @@ use self::http::problem::Problem;
 use self::http::{authenticate, authorize, download, forward, locks, once};
 use self::resources::cluster::{backup, digest};
 use self::resources::nodes::{files::listings::Listings, logs};
-use self::resources::{archive, bundles, store::prune};
+use self::resources::{archive, datasets, bundles, store::prune};
 use crate::capacity::Buffer;
 use crate::shared::Shared;
 
@@ -61,6 +61,7 @@ pub(crate) struct Parts {
     downloads: Arc<Semaphore>,
     prunes: Arc<Semaphore>,
     listings: Listings,
+    recent_listings: datasets::RecentListings,
     archive_reads: Semaphore,
     archived_graphs: archive::lookup::LoadedGraphs,
     stored_log_reads: Arc<Semaphore>,
@@ -103,6 +104,7 @@ impl Api {
             bundle_uploads: Arc::new(Semaphore::new(bundles::MAX_BUNDLE_UPLOADS)),
             downloads: Arc::new(Semaphore::new(download::MAX_DOWNLOADS)),
             prunes: Arc::new(Semaphore::new(prune::MAX_PRUNES)),
+            recent_listings: datasets::RecentListings::default(),
             archive_reads: Semaphore::new(archive::MAX_ARCHIVE_READS),
             archived_graphs: archive::lookup::LoadedGraphs::default(),
             stored_log_reads: Arc::new(Semaphore::new(logs::MAX_STORED_READS)),

@@ -4,6 +4,7 @@ mod access;
 mod approvals;
 mod archive;
 mod assign;
+mod datasets;
 mod backups;
 mod bundles;
 mod cancel_graph;

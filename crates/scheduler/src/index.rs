@@ -58,6 +58,8 @@ pub(crate) struct Index {
     /// Shared with the readers of graphs, which name foragers without the state lock.
     pub(crate) forager_names: Arc<BTreeMap<ForagerNo, Name>>,
     pub(crate) graphs: BTreeMap<Name, GraphNo>,
+    /// The numbers that datasets have.
+    pub(crate) datasets: BTreeSet<GraphNo>,
     pub(crate) schedules: ScheduleIndex,
     pub(crate) open_attempts: OpenAttempts,
     pub(crate) finished: finished::Finished,
@@ -124,6 +126,12 @@ impl Index {
         }
         for (digest, bundle) in core.files.bundles.iter().filter(|(_, bundle)| bundle.kept_until > core.elapsed) {
             index.timers.at_elapsed(bundle.kept_until, Timer::Bundle(Box::new(*digest)));
+        }
+        for (digest, dataset) in core.files.datasets.iter() {
+            index.datasets.insert(dataset.number);
+            if dataset.kept_until > core.elapsed {
+                index.timers.at_elapsed(dataset.kept_until, Timer::Dataset(Box::new(*digest)));
+            }
         }
         for (name, tombstone) in core.tombstones.iter() {
             index.timers.at_elapsed(tombstone.until, Timer::Tombstone(name.clone()));
@@ -225,7 +233,7 @@ impl Index {
 
     /// Memory use in bytes. O(graphs).
     pub(crate) fn bytes(&self) -> usize {
-        let graphs = of_map(&self.graphs) + self.finished.bytes() + self.schedules.bytes();
+        let graphs = of_map(&self.graphs) + of_set(&self.datasets) + self.finished.bytes() + self.schedules.bytes();
         let foragers = of_map(&self.foragers)
             + of_map(&self.forager_names)
             + of_map(&self.changed.of)

@@ -84,6 +84,8 @@ pub enum Rule {
     TriggerParams,
     /// The leader renews the store's marker, and may delete expired outputs before their graph is archived.
     StoreUpkeep,
+    /// The state holds datasets, which bundles list and nodes take as inputs.
+    Datasets,
 }
 
 impl Rule {
@@ -125,6 +127,7 @@ impl Rule {
             | Self::FailedRetention
             | Self::TriggerParams
             | Self::StoreUpkeep
+            | Self::Datasets
             | Self::AnySucceeded => FeatureLevel::V4,
         }
     }

@@ -2,6 +2,7 @@
 
 mod access;
 mod archive;
+mod datasets;
 mod blockers;
 mod drill;
 mod files;

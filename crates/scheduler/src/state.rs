@@ -3,6 +3,7 @@
 mod access;
 mod archive;
 mod arguments;
+mod dataset;
 mod backlog;
 mod backups;
 mod cluster_uid;
@@ -55,6 +56,7 @@ pub use backups::{BackupRecord, Backups};
 pub use cluster_uid::ClusterUid;
 pub use drill::{Drill, DrillOutcome};
 pub use drill_history::{DrillHistory, DrillResult, DrillRun};
+pub use dataset::Dataset;
 pub use files::StoredBundle;
 pub(crate) use files::{BundleRecord, Files};
 pub use flow::{ApprovalAnswer, ConditionState, Stage};

@@ -4,6 +4,7 @@
 //! crate is internal to Antfarm, and its items may change at any time.
 
 mod archive;
+mod dataset;
 mod backend;
 mod backups;
 mod cache;
@@ -28,6 +29,8 @@ mod transfer;
 mod upload;
 
 pub use archive::{Archive, ArchiveError, ArchivedGraph, ArchivedLog, Batch, Cursor, Entry, Extent, Inheritance, Page};
+#[doc(hidden)]
+pub use dataset::{Blocks, LocalFiles};
 pub use backend::{
     Backend, BackendError, Children, InjectedBackend, MemoryBackend, MemoryObjects, directory_requests,
     is_credential_variable,

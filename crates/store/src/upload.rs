@@ -16,7 +16,7 @@ use crate::cache::MIN_FILE_BYTES;
 use crate::listing::{BLOCK_BYTES, MAX_LISTING_BYTES, block_span};
 use crate::transfer::{Buffer, Interruption, Retries};
 use crate::{Progress, Store, keys, lock};
-use reader::Reader;
+pub(crate) use reader::Reader;
 
 /// The number of blocks that one upload sends at a time.
 const CONCURRENT_BLOCKS: usize = 4;

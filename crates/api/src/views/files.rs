@@ -1,4 +1,4 @@
-//! Responses about bundles and the outputs of nodes.
+//! Responses about bundles, datasets and the outputs of nodes.
 
 use serde::{Deserialize, Serialize};
 
@@ -14,6 +14,34 @@ pub struct BundleView {
     pub bytes: u64,
     /// The number of files; only in the response to an upload.
     pub files: Option<u32>,
+}
+
+/// A submitter's files in the object store, which nodes take as inputs.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[non_exhaustive]
+pub struct Dataset {
+    /// The BLAKE3 digest of the listing, by which a bundle and a node's `inputs` name the dataset.
+    pub digest: String,
+    /// The number of regular files.
+    pub files: u32,
+    /// Their total size.
+    pub bytes: u64,
+    /// The blocks to send before the listing is sent again. If there are none, the dataset is complete.
+    pub missing: Vec<u64>,
+}
+
+/// The datasets of a cluster.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[non_exhaustive]
+pub struct Datasets {
+    /// Their number, including those that are still being sent.
+    pub count: u64,
+    /// The total size of their files.
+    pub bytes: u64,
+    /// The leader's `limits.dataset_bytes`, which applies to each.
+    pub limit_bytes: u64,
 }
 
 /// The number and size of the files that an attempt stored, or that all instances of an array node stored.

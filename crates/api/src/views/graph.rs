@@ -9,7 +9,7 @@ use crate::{GraphState, InstanceState, OnDeadline, OnFailure};
 /// A submitted graph.
 ///
 /// Only the response to a read of one graph has the fields `submitted_by`, `max_parallel`, `masked_results`, `bundle`,
-/// `params` and `archived`, and the whole `flow`.
+/// `datasets`, `params` and `archived`, and the whole `flow`.
 #[derive(Debug, Clone, PartialEq, Default, Serialize, Deserialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema))]
 #[non_exhaustive]
@@ -65,6 +65,9 @@ pub struct Graph {
     /// The digest of the bundle with the graph's `files`; omitted if it has none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub bundle: Option<String>,
+    /// The number and size of the files in the bundle's datasets; omitted if it has none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub datasets: Option<super::OutputsView>,
     /// For one of a schedule's latest 50 runs that has finished, how to name it in a rerun. Only a single graph has it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub schedule: Option<ScheduledAs>,

@@ -5,13 +5,13 @@ use std::path::{Path, PathBuf};
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use antfarm_model::document::{self, Listed, ReadOptions, ScheduleFile, Tree};
-use antfarm_model::{DEFAULT_BUNDLE_BYTES, Fault, GraphDefinition, Limits, MAX_BUNDLE_BYTES, Manifest, WallTime};
+use antfarm_model::{DEFAULT_BUNDLE_BYTES, DEFAULT_DATASET_BYTES, Fault, GraphDefinition, Limits, Manifest, WallTime};
 use clap::Args;
 use serde_json::json;
 
 use crate::console::Console;
 use crate::exit::Exit;
-use crate::input::bundle::{self, Packed, Selection};
+use crate::input::bundle::{self, Packed, Selection, SizeLimits};
 use crate::input::error_positions;
 use crate::input::graph_file::warning_line;
 use crate::input::run_args::ParamArgs;
@@ -55,7 +55,7 @@ impl Check {
         for file in &self.files {
             let source = Source::read(file)?;
             let options = self.params.options(file)?;
-            let (report, lines) = match check(file, &source.bytes, &options, known.as_ref(), now()) {
+            let (report, lines) = match check(file, &source.bytes, &options, known.as_ref(), now(), console) {
                 Ok(valid_graph) => {
                     for warning in &valid_graph.warnings {
                         console.notice(&warning_line(&source.name, warning));
@@ -118,6 +118,11 @@ impl ValidGraph {
             let message = format!("{bundle} is refused unless `limits.bundle_bytes` is above its default, {default}");
             warnings.push(Fault { path: "files".to_owned(), position: None, message });
         }
+        for dataset in bundle.iter().flat_map(|it| &it.datasets).filter(|it| it.bytes > DEFAULT_DATASET_BYTES) {
+            let (path, default) = (&dataset.path, words::bytes(DEFAULT_DATASET_BYTES));
+            let message = format!("{path:?} is refused unless `limits.dataset_bytes` is above its default, {default}");
+            warnings.push(Fault { path: "nodes".to_owned(), position: None, message });
+        }
         let instances = graph.nodes.iter().map(|node| u64::from(node.instances())).sum();
         Self { nodes: graph.nodes.len(), instances, warnings, bundle }
     }
@@ -134,6 +139,7 @@ fn check(
     options: &ReadOptions,
     known_tools: Option<&BTreeSet<String>>,
     now: WallTime,
+    console: &Console,
 ) -> Result<ValidGraph, Vec<Fault>> {
     let (limits, mut options) = (Limits::default(), options.clone());
     options.bundle = Some(bundle::NOT_YET_PACKED);
@@ -143,10 +149,10 @@ fn check(
     let mut errors = known_tools.zip(tree.as_ref()).map(|(known, tree)| unknown_tools(tree, known)).unwrap_or_default();
     let mut bundle = None;
     // Errors in the patterns themselves are among those of `compiled`.
-    if let Some(tree) = tree.filter(bundle::is_declared)
-        && let Ok(Some(selection)) = Selection::read(file, bytes, &limits, &options)
+    if let Some(mut tree) = tree
+        && let Ok(Some(selection)) = Selection::read(file, (bytes, &mut tree), &limits, &options)
     {
-        match selection.pack(MAX_BUNDLE_BYTES) {
+        match selection.pack(SizeLimits::HIGHEST, console) {
             Ok(packed) => bundle = Some(packed),
             Err(error) => errors.push(Fault { position: error_positions::position(&tree, &error.path), ..error }),
         }
@@ -178,7 +184,7 @@ fn check_schedule(
     };
     let calendar = antfarm_calendar::Calendar::of(&schedule).expect("the schedule was checked");
     let times: Vec<_> = calendar.times_after(now).take(5).collect();
-    let bundle = source.selection(&schedule)?.map(|selection| source.pack(&selection, MAX_BUNDLE_BYTES)).transpose()?;
+    let bundle = source.selection(&schedule)?.map(|selection| source.pack(&selection, SizeLimits::HIGHEST, console)).transpose()?;
     let mut valid_graph =
         ValidGraph::of(&graph, file.graph_warnings(), bundle, times.first().map_or(now, |time| time.at));
     let about_timing = antfarm_calendar::warnings(&schedule.timing, &schedule.timezone, now);
@@ -252,7 +258,7 @@ mod tests {
     fn validation_errors_and_unknown_tools_are_reported_together() {
         let text = "id: a\nnodes:\n  x: {tool: nop, after: [y]}\n  z: {tool: noop}\n";
         let known: BTreeSet<String> = ["echo".to_owned(), "noop".to_owned()].into();
-        let errors = check(Path::new("-"), text.as_bytes(), &ReadOptions::default(), Some(&known), WallTime(0))
+        let errors = check(Path::new("-"), text.as_bytes(), &ReadOptions::default(), Some(&known), WallTime(0), &Console::new(false, true))
             .expect_err("faults");
         let (_, lines) = invalid("g.yaml", &errors);
         let expected = expect![[r#"
@@ -261,7 +267,7 @@ mod tests {
         "#]];
         expected.assert_eq(&lines);
         assert!(
-            check(Path::new("-"), b"id: a\nnodes: {x: {tool: nop}}", &ReadOptions::default(), None, WallTime(0))
+            check(Path::new("-"), b"id: a\nnodes: {x: {tool: nop}}", &ReadOptions::default(), None, WallTime(0), &Console::new(false, true))
                 .is_ok()
         );
     }
@@ -269,7 +275,7 @@ mod tests {
     #[test]
     fn a_missing_file_is_reported_with_the_graphs_other_errors() {
         let text = b"id: a\nfiles: [absent.py]\nnodes: {x: {tool: noop, after: [y]}}";
-        let errors = check(Path::new("-"), text, &ReadOptions::default(), None, WallTime(0)).expect_err("two errors");
+        let errors = check(Path::new("-"), text, &ReadOptions::default(), None, WallTime(0), &Console::new(false, true)).expect_err("two errors");
         let found: Vec<_> = errors.iter().map(|error| (&*error.path, error.position)).collect();
         assert_eq!(found, [("files", Some((2, 8))), ("nodes.x.after[0]", Some((3, 33)))]);
         assert!(errors[0].message.contains("absent.py"), "{errors:?}");
@@ -279,6 +285,6 @@ mod tests {
     fn check_counts_each_array_element_as_an_instance() {
         let text = r#"{"id": "a", "nodes": [{"id": "x", "tool": "noop", "array": {"count": 7}}, {"id": "y", "tool": "noop"}]}"#;
         let valid_graph = ValidGraph { nodes: 2, instances: 8, warnings: Vec::new(), bundle: None };
-        assert_eq!(check(Path::new("-"), text.as_bytes(), &ReadOptions::default(), None, WallTime(0)), Ok(valid_graph));
+        assert_eq!(check(Path::new("-"), text.as_bytes(), &ReadOptions::default(), None, WallTime(0), &Console::new(false, true)), Ok(valid_graph));
     }
 }

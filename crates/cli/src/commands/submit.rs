@@ -12,7 +12,6 @@ use crate::connection;
 use crate::console::Console;
 use crate::download::producers::producers;
 use crate::exit::{self, Exit, Stop};
-use crate::input::bundle;
 use crate::input::conversion_args::ConversionArgs;
 use crate::input::graph_file::{Submission, has_outputs};
 use crate::input::run_args::RunArgs;
@@ -116,9 +115,7 @@ impl Submit {
     async fn submit(&self, file: &PathBuf, client: &Client, console: &Console) -> anyhow::Result<Sent> {
         let conversion = self.conversion.conversion(self.id.as_ref())?;
         let mut submission = Submission::read(file, self.conversion.format, &conversion, self.run.options(file)?)?;
-        if submission.has_files() {
-            submission.pack(bundle::limit(client).await?)?;
-        }
+        submission.prepare(client, console).await?;
         let answer = submission.send(client).await?;
         let warnings = submission.warn(&answer.graph.warnings, console);
         let (id, nodes) = (submission.graph.id.to_string(), submission.graph.nodes.len());

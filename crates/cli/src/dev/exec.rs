@@ -90,6 +90,7 @@ pub(super) async fn run(
     }
     let mut submitted = Vec::new();
     for submission in &submissions {
+        submission.send_datasets(client, console).await?;
         let answer = submission.send(client).await?;
         // The cluster's warnings would include foragers that have only not connected yet.
         submission.warn(&[], console);

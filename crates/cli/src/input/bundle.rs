@@ -1,4 +1,4 @@
-//! Packs the `files` of a graph into its bundle.
+//! Packs the `files` of a graph into its bundle, which also lists the datasets of its local inputs.
 
 mod ignored;
 
@@ -7,21 +7,41 @@ use std::path::{Path, PathBuf};
 use antfarm_client::Client;
 use antfarm_files::Bundle;
 use antfarm_model::document::{self, ReadOptions, Tree, Value};
-use antfarm_model::{ContentDigest, Fault, FilePath, FilePattern, GraphDefinition, Limits, MAX_BUNDLE_BYTES};
+use antfarm_model::{DEFAULT_BUNDLE_BYTES, DEFAULT_DATASET_BYTES, ContentDigest, Fault, FilePath, FilePattern, GraphDefinition, Limits, MAX_BUNDLE_BYTES};
+use anyhow::Context as _;
 use bytes::Bytes;
 use serde::Serialize;
 
+use crate::console::Console;
 use crate::escape;
+use crate::input::datasets::{Dataset, LocalPaths};
 use crate::output::words;
 
 /// The digest with which a graph is validated before its files are packed. It is never sent.
 pub(crate) const NOT_YET_PACKED: ContentDigest = ContentDigest([0; 32]);
 
-/// The `files` of a graph.
+const LARGE_DATA: &str = "name large data in the nodes that read it, as in `inputs: [./data.csv]`";
+
+/// The size limits of a cluster.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct SizeLimits {
+    bundle: u64,
+    dataset: u64,
+}
+
+impl SizeLimits {
+    pub(crate) const DEFAULT: Self = Self { bundle: DEFAULT_BUNDLE_BYTES, dataset: DEFAULT_DATASET_BYTES };
+
+    /// What a cluster can be configured to accept.
+    pub(crate) const HIGHEST: Self = Self { bundle: MAX_BUNDLE_BYTES, dataset: 1 << 40 };
+}
+
+/// The `files` and the local inputs of a graph.
 #[derive(Debug, PartialEq)]
 pub(crate) struct Selection {
     root: PathBuf,
     patterns: Vec<FilePattern>,
+    local: LocalPaths,
 }
 
 /// A bundle that is ready to be sent.
@@ -31,6 +51,8 @@ pub(crate) struct Packed {
     files: u32,
     /// The size of the archive, which the cluster limits.
     pub(crate) bytes: u64,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) datasets: Vec<Dataset>,
     #[serde(skip)]
     pub(crate) paths: Vec<FilePath>,
     #[serde(skip)]
@@ -41,37 +63,56 @@ pub(crate) struct Packed {
 }
 
 impl Selection {
-    /// The selection of these patterns beside the graph's file, or `None` if there is no pattern.
-    pub(crate) fn new(graph_file: &Path, patterns: Vec<FilePattern>) -> Option<Self> {
-        (!patterns.is_empty()).then(|| Self { root: directory_of(graph_file).to_owned(), patterns })
+    /// The selection beside the graph's file, or `None` if there is no pattern and no local input.
+    pub(crate) fn new(graph_file: &Path, patterns: Vec<FilePattern>, local: LocalPaths) -> Option<Self> {
+        (!patterns.is_empty() || !local.is_empty()).then(|| Self { root: directory_of(graph_file).to_owned(), patterns, local })
     }
 
-    /// Reads the selection from a graph's text.
+    /// Reads the selection from a graph's text and its expanded tree, which stays unchanged.
     pub(crate) fn read(
         graph_file: &Path,
-        text: &[u8],
+        (text, tree): (&[u8], &mut Tree<'_>),
         limits: &Limits,
         options: &ReadOptions,
     ) -> Result<Option<Self>, Vec<Fault>> {
-        Ok(Self::new(graph_file, document::declared_files(text, limits, options)?))
+        // This spares most graphs another parse.
+        let has_files = matches!(&tree.value, Value::Map(entries) if entries.iter().any(|(key, _)| key.text == "files"));
+        let patterns = if has_files { document::declared_files(text, limits, options)? } else { Vec::new() };
+        Ok(Self::new(graph_file, patterns, LocalPaths::of(tree)))
     }
 
-    /// Packs the files into at most `max_bytes`. The error has the path `files`, and no position.
-    pub(crate) fn pack(&self, max_bytes: u64) -> Result<Packed, Fault> {
-        let bundle = Bundle::pack(&self.root, &self.patterns, max_bytes).map_err(|error| {
-            let advice = if error.is_too_large() && max_bytes >= MAX_BUNDLE_BYTES {
-                "; select fewer files, and let a node fetch large data".to_owned()
+    /// Asks the cluster for its limits. Fails if it cannot take this selection at all.
+    pub(crate) async fn limits(&self, client: &Client) -> anyhow::Result<SizeLimits> {
+        let mut limits = SizeLimits::DEFAULT;
+        if !self.local.is_empty() {
+            limits.dataset = client.datasets().await.context("cannot send the local inputs")?.limit_bytes;
+        }
+        Ok(SizeLimits { bundle: client.store().await.context("cannot send `files`")?.bundle_limit_bytes, ..limits })
+    }
+
+    /// Reads the local inputs, and packs the other files. The error has the path `files` or `nodes`, and no position.
+    pub(crate) fn pack(&self, limits: SizeLimits, console: &Console) -> Result<Packed, Fault> {
+        let datasets = self.local.read(&self.root, limits.dataset, console).map_err(|message| Fault {
+            path: "nodes".to_owned(),
+            position: None,
+            message: escape::line(&message),
+        })?;
+        let sent: Vec<FilePath> = datasets.iter().filter_map(|it| FilePath::new(&it.path).ok()).collect();
+        let digests = datasets.iter().map(|it| it.digest).collect();
+        let bundle = Bundle::pack_with(&self.root, &self.patterns, limits.bundle, &sent, &digests).map_err(|error| {
+            let advice = if error.is_too_large() && limits.bundle >= MAX_BUNDLE_BYTES {
+                format!("; {LARGE_DATA}")
             } else if error.is_too_large() {
-                "; select fewer files, or raise `limits.bundle_bytes` on the queens".to_owned()
+                format!("; {LARGE_DATA}, or raise `limits.bundle_bytes` on the queens")
             } else {
                 format!(" (in {})", std::path::absolute(&self.root).as_ref().unwrap_or(&self.root).display())
             };
             Fault { path: "files".to_owned(), position: None, message: escape::line(&format!("{error}{advice}")) }
         })?;
         let paths: Vec<FilePath> = bundle.paths().cloned().collect();
-        let ignored = self.ignored_warning(&paths);
+        let ignored = self.ignored_warning(&paths, &sent);
         let (digest, files, archive) = (bundle.digest(), bundle.file_count(), Bytes::from(bundle.into_archive()));
-        Ok(Packed { digest, files, bytes: archive.len() as u64, paths, archive, ignored })
+        Ok(Packed { digest, files, bytes: archive.len() as u64, datasets, paths, archive, ignored })
     }
 }
 
@@ -83,19 +124,15 @@ impl Packed {
 
     /// Describes the bundle for a message, as in `a bundle of 2 files (3.0 KiB)`.
     pub(crate) fn summary(&self) -> String {
-        format!("a bundle of {} ({})", words::count(self.files.into(), "file"), words::bytes(self.bytes))
+        let bundle = format!("a bundle of {} ({})", words::count(self.files.into(), "file"), words::bytes(self.bytes));
+        let bytes = words::bytes(self.datasets.iter().map(|it| it.bytes).sum());
+        let local = format!("{} ({bytes})", words::count(self.datasets.len() as u64, "local input"));
+        match (self.paths.is_empty(), self.datasets.is_empty()) {
+            (_, true) => bundle,
+            (true, false) => local,
+            (false, false) => format!("{bundle} and {local}"),
+        }
     }
-}
-
-/// Whether a graph has the field `files`. This spares most graphs the parse in [`Selection::read`].
-pub(crate) fn is_declared(graph: &Tree<'_>) -> bool {
-    matches!(&graph.value, Value::Map(entries) if entries.iter().any(|(key, _)| key.text == "files"))
-}
-
-/// The size limit of the cluster's bundles.
-pub(crate) async fn limit(client: &Client) -> anyhow::Result<u64> {
-    let store = client.store().await.map_err(|error| anyhow::Error::new(error).context("cannot send `files`"))?;
-    Ok(store.bundle_limit_bytes)
 }
 
 /// The directory that a graph's `files` are relative to. For standard input or a pipe, that is the current one.
@@ -111,7 +148,8 @@ mod tests {
     fn select(dir: &Path, files: &str) -> Option<Selection> {
         let (file, text) = (dir.join("g.yaml"), format!("id: g\nfiles: {files}\nnodes: {{a: {{tool: noop}}}}"));
         std::fs::write(&file, &text).expect("a file");
-        Selection::read(&file, text.as_bytes(), &Limits::default(), &ReadOptions::default()).expect("it is valid")
+        let mut tree = document::parse(text.as_bytes(), &Limits::default()).expect("it is YAML");
+        Selection::read(&file, (text.as_bytes(), &mut tree), &Limits::default(), &ReadOptions::default()).expect("it is valid")
     }
 
     #[test]
@@ -129,9 +167,10 @@ mod tests {
         let dir = tempfile::tempdir().expect("a directory");
         let sparse = std::fs::File::create(dir.path().join("huge.bin")).expect("a file");
         sparse.set_len(1 << 40).expect("a sparse file");
-        let Fault { message, .. } = select(dir.path(), ".").expect("a selection").pack(1 << 20).expect_err("too large");
+        let (selection, console) = (select(dir.path(), ".").expect("a selection"), Console::new(false, true));
+        let Fault { message, .. } = selection.pack(SizeLimits::DEFAULT, &console).expect_err("too large");
         assert!(message.contains("huge.bin") && message.contains("limits.bundle_bytes"), "{message}");
-        let at_most = select(dir.path(), ".").expect("a selection").pack(MAX_BUNDLE_BYTES).expect_err("too large");
+        let at_most = selection.pack(SizeLimits::HIGHEST, &console).expect_err("too large");
         assert!(!at_most.message.contains("raise"), "{at_most}");
     }
 }

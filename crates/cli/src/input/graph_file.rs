@@ -12,10 +12,10 @@ use clap::ValueEnum;
 
 use crate::console::Console;
 use crate::exit::Stop;
-use crate::input::bundle::{self, Packed, Selection};
+use crate::input::bundle::{self, Packed, Selection, SizeLimits};
 use crate::input::source::{self, Source};
 use crate::input::wfformat::{self, Conversion};
-use crate::input::{body, error_positions};
+use crate::input::{body, datasets, error_positions};
 use crate::output::{hints, words};
 
 /// Graphs whose JSON is longer than this are sent as NDJSON.
@@ -57,7 +57,7 @@ pub(crate) struct Submission {
     body: String,
     /// Whether the body has one node per line.
     is_ndjson: bool,
-    /// The graph's `files`, if it has any.
+    /// The graph's `files` and local inputs, if it has any.
     selection: Option<Selection>,
     /// Their bundle, after [`Self::pack`].
     pub(crate) bundle: Option<Packed>,
@@ -115,19 +115,32 @@ impl Submission {
         Some(document::read_graph_with_warnings(self.text.as_ref()?, &LOCAL_LIMITS, &options).ok()?.0.id)
     }
 
-    /// Whether the graph has `files`, which must be packed before it is sent.
-    pub(crate) fn has_files(&self) -> bool {
-        self.selection.is_some()
+    /// Packs the graph within the cluster's limits, and sends its datasets.
+    pub(crate) async fn prepare(&mut self, client: &Client, console: &Console) -> anyhow::Result<()> {
+        let Some(selection) = &self.selection else { return Ok(()) };
+        self.pack(selection.limits(client).await?, console)?;
+        self.send_datasets(client, console).await
     }
 
-    /// Packs the graph's `files` into a bundle of at most `max_bytes`.
-    pub(crate) fn pack(&mut self, max_bytes: u64) -> anyhow::Result<()> {
-        let packed = self.selection.as_ref().map(|selection| selection.pack(max_bytes)).transpose();
+    /// Sends the local inputs of a packed graph, unless the cluster has them. It keeps them for ten minutes.
+    pub(crate) async fn send_datasets(&self, client: &Client, console: &Console) -> anyhow::Result<()> {
+        datasets::send(self.bundle.as_ref().map_or(&[], |packed| &packed.datasets), client, console).await
+    }
+
+    /// Packs the graph's `files` into a bundle, and replaces its local inputs by datasets.
+    pub(crate) fn pack(&mut self, limits: SizeLimits, console: &Console) -> anyhow::Result<()> {
+        let packed = self.selection.as_ref().map(|selection| selection.pack(limits, console)).transpose();
         self.bundle = packed.map_err(|error| {
             let position = self.tree().and_then(|tree| error_positions::position(&tree, &error.path));
             let (file, error) = (&self.file, Fault { position, ..error });
             Stop::refused(format!("{file} was not submitted: its files cannot be packed\n  {file}:{error}"))
         })?;
+        if let Some(Packed { datasets, .. }) = self.bundle.as_ref().filter(|it| !it.datasets.is_empty())
+            && let Some(mut tree) = self.tree()
+        {
+            datasets::replace_paths(&mut tree, datasets);
+            self.body = if self.is_ndjson { body::ndjson(&tree) } else { body::json(&tree) };
+        }
         Ok(())
     }
 
@@ -147,9 +160,9 @@ impl Submission {
         match self.with_bundle(client, submit).await {
             Ok(submitted) => Ok(submitted),
             Err(ClientError::Refused(mut problem))
-                if self.has_files() && problem.problem_type() == ProblemType::Conflict =>
+                if self.bundle.is_some() && problem.problem_type() == ProblemType::Conflict =>
             {
-                problem.detail += "; changing one of its `files` also makes another graph";
+                problem.detail += "; changing one of its `files` or local inputs also makes another graph";
                 Err(ClientError::Refused(problem).into())
             }
             Err(error) => Err(self.with_positions(or_too_old(error, &self.graph, client).await)),
@@ -253,9 +266,8 @@ impl Submission {
         options.bundle = Some(bundle::NOT_YET_PACKED);
         let invalid = |errors: Vec<Fault>| invalid_error(name, &errors);
         let (graph, warnings) = document::read_graph_with_warnings(bytes, &LOCAL_LIMITS, &options).map_err(invalid)?;
-        let tree = document::expand(bytes, &LOCAL_LIMITS, &options).map_err(invalid)?;
-        let selection = bundle::is_declared(&tree).then(|| Selection::read(path, bytes, &LOCAL_LIMITS, &options));
-        let selection = selection.transpose().map_err(invalid)?.flatten();
+        let mut tree = document::expand(bytes, &LOCAL_LIMITS, &options).map_err(invalid)?;
+        let selection = Selection::read(path, (bytes, &mut tree), &LOCAL_LIMITS, &options).map_err(invalid)?;
         let json = body::json(&tree);
         let is_ndjson = json.len() > NDJSON_FROM_BYTES;
         let body = if is_ndjson { body::ndjson(&tree) } else { json };

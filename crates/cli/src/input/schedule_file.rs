@@ -2,11 +2,13 @@
 
 use std::path::{Path, PathBuf};
 
-use antfarm_model::document::{Format, Includes, ReadOptions, ScheduleFile};
+use antfarm_model::document::{self, Format, Includes, ReadOptions, ScheduleFile};
 use antfarm_model::{Fault, GraphDefinition, Limits, Schedule, Timing, WallTime};
 use serde_json::json;
 
-use crate::input::bundle::{Packed, Selection};
+use crate::console::Console;
+use crate::input::bundle::{Packed, Selection, SizeLimits};
+use crate::input::datasets::{self, LocalPaths};
 use crate::input::error_positions;
 use crate::input::source::Source;
 
@@ -55,17 +57,18 @@ impl ScheduleSource {
         checked.map_err(|errors| errors.into_iter().map(|error| self.in_file(error)).collect())
     }
 
-    /// The `files` of the graph of `schedule`, which [`Self::check`] returned.
+    /// The `files` and local inputs of the graph of `schedule`, which [`Self::check`] returned.
     pub(crate) fn selection(&self, schedule: &Schedule) -> Result<Option<Selection>, Vec<FileError>> {
         let patterns = schedule.declared_files(&Limits::default());
         let patterns =
             patterns.map_err(|errors| errors.into_iter().map(|error| self.about_graph(error)).collect::<Vec<_>>())?;
-        Ok(Selection::new(&self.graph_file, patterns))
+        let local = graph_of(schedule).map(|mut tree| LocalPaths::of(&mut tree)).unwrap_or_default();
+        Ok(Selection::new(&self.graph_file, patterns, local))
     }
 
-    /// Packs the graph's `files` into a bundle of at most `max_bytes`.
-    pub(crate) fn pack(&self, selection: &Selection, max_bytes: u64) -> Result<Packed, Vec<FileError>> {
-        selection.pack(max_bytes).map_err(|error| vec![self.about_graph(error)])
+    /// Packs the graph's `files` into a bundle, and reads its local inputs.
+    pub(crate) fn pack(&self, selection: &Selection, limits: SizeLimits, console: &Console) -> Result<Packed, Vec<FileError>> {
+        selection.pack(limits, console).map_err(|error| vec![self.about_graph(error)])
     }
 
     fn about_graph(&self, error: Fault) -> FileError {
@@ -117,8 +120,17 @@ impl ScheduleSource {
     }
 }
 
-/// The request body that applies `schedule`.
-pub(crate) fn body(schedule: &Schedule) -> String {
+fn graph_of(schedule: &Schedule) -> Option<document::Tree<'_>> {
+    document::parse(schedule.graph.as_bytes(), &Limits::default()).ok()
+}
+
+/// The request body that applies `schedule`, with the bundle's datasets in place of its local inputs.
+pub(crate) fn body(schedule: &Schedule, bundle: Option<&Packed>) -> String {
+    let replaced = bundle.filter(|it| !it.datasets.is_empty()).and_then(|packed| {
+        let mut tree = graph_of(schedule)?;
+        datasets::replace_paths(&mut tree, &packed.datasets);
+        Some(super::body::json(&tree))
+    });
     let (key, timing) = match &schedule.timing {
         Timing::Cron(expression) => ("cron", expression.to_string()),
         Timing::Every(span) => ("every", span.to_string()),
@@ -128,5 +140,5 @@ pub(crate) fn body(schedule: &Schedule) -> String {
         "catch_up": schedule.catch_up.as_str(), "params": schedule.params,
     });
     // The graph is spliced in as text, which keeps the order of its nodes.
-    format!("{{\"graph\":{},{}", schedule.graph, &fields.to_string()[1..])
+    format!("{{\"graph\":{},{}", replaced.as_deref().unwrap_or(&schedule.graph), &fields.to_string()[1..])
 }

@@ -1,12 +1,13 @@
 //! Packs files from a directory into a bundle.
 
 use std::cmp::Reverse;
+use std::collections::BTreeSet;
 use std::io::Read;
 use std::path::Path;
 
-use antfarm_model::{FilePath, FilePattern};
+use antfarm_model::{DATASETS_FILE, ContentDigest, FilePath, FilePattern};
 
-use super::Bundle;
+use super::{Bundle, datasets};
 use super::canonical::{BLOCK_BYTES, Layout};
 use crate::{Entry, EntryKind, Filter, SelectError, open_file, select};
 
@@ -49,12 +50,36 @@ impl PackError {
 impl Bundle {
     /// Packs what the patterns select below `root` with [`Filter::Sources`], into an archive of at most `max_bytes`.
     pub fn pack(root: &Path, patterns: &[FilePattern], max_bytes: u64) -> Result<Self, PackError> {
+        Self::pack_with(root, patterns, max_bytes, &[], &BTreeSet::new())
+    }
+
+    /// Like [`Self::pack`], but lists `datasets`, and leaves out the files at and below the paths in `sent`.
+    #[doc(hidden)]
+    pub fn pack_with(
+        root: &Path,
+        patterns: &[FilePattern],
+        max_bytes: u64,
+        sent: &[FilePath],
+        datasets: &BTreeSet<ContentDigest>,
+    ) -> Result<Self, PackError> {
         let max_entries = (usize::try_from(max_bytes).unwrap_or(usize::MAX) / BLOCK_BYTES).max(MIN_SELECTED_ENTRIES);
-        let layout = Layout::new(select(root, patterns, Filter::Sources, max_entries)?);
+        let mut entries = if patterns.is_empty() { Vec::new() } else { select(root, patterns, Filter::Sources, max_entries)? };
+        entries.retain(|entry| !datasets::is_list(entry) && sent.iter().all(|it| entry.path.below(it).is_none()));
+        let list = datasets::text(datasets);
+        if !list.is_empty() {
+            let path = FilePath::new(DATASETS_FILE).expect("a valid path");
+            let at = entries.partition_point(|entry| entry.path < path);
+            entries.insert(at, Entry { path, kind: EntryKind::File { mode: 0o644, size: list.len() as u64 } });
+        }
+        let layout = Layout::new(entries);
         if layout.bytes() > max_bytes {
             return Err(too_large(&layout, max_bytes));
         }
         layout.write(|path, size, archive| {
+            if path.as_str() == DATASETS_FILE {
+                archive.extend(list.bytes());
+                return Ok(());
+            }
             // The extra byte reveals a file that has grown.
             let read = open_file(root, path).and_then(|file| file.take(size + 1).read_to_end(archive));
             let read = read.map_err(|cause| SelectError::io(Path::new(path.as_str()), cause))?;

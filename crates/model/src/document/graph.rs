@@ -5,6 +5,7 @@
 //! except for sorting names.
 
 mod args;
+mod datasets;
 pub(super) mod control;
 mod cycles;
 mod declared;
@@ -36,6 +37,7 @@ use crate::{
     Resources, SecretNames, Span,
 };
 use args::ArgsCompiler;
+pub use datasets::replace_local_paths;
 use declared::Declarations;
 pub use files::declared_files;
 pub(super) use files::no_bundle;

@@ -1,6 +1,7 @@
 //! The handlers of the routes, with one module per resource.
 
 pub(crate) mod archive;
+pub(crate) mod datasets;
 pub(crate) mod bundles;
 pub(crate) mod cluster;
 pub(crate) mod dashboard;

@@ -48,6 +48,9 @@ pub struct QueenOptions {
     /// The size limit of a bundle. `None` means 16 MiB.
     #[serde(rename = "limits.bundle_bytes", skip_serializing_if = "Option::is_none")]
     pub bundle_bytes: Option<Size>,
+    /// The size limit of one large local input. `None` means 64 GiB.
+    #[serde(rename = "limits.dataset_bytes", skip_serializing_if = "Option::is_none")]
+    pub dataset_bytes: Option<Size>,
     /// How long graphs and changes stay in the archive. `None` means 90 days, and zero turns the archive off.
     #[serde(
         rename = "retention.archive",

@@ -148,6 +148,11 @@ pub(super) const SETTINGS: &[Setting] = &[
         "Maximum size of a node's arguments after references are resolved. Defaults to 16MiB.",
     ),
     option(
+        "limits.dataset_bytes",
+        Size("1KiB", "1024GiB"),
+        "Maximum size of one local file, directory or Python value that goes to the store. Defaults to 64GiB.",
+    ),
+    option(
         "limits.bundle_bytes",
         Size("1KiB", "256MiB"),
         "Maximum size of a graph's `files`, as an uncompressed archive. Defaults to 16MiB.",

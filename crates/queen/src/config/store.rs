@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use antfarm_env::Env;
-use antfarm_model::DEFAULT_BUNDLE_BYTES;
+use antfarm_model::{DEFAULT_DATASET_BYTES, DEFAULT_BUNDLE_BYTES};
 use antfarm_store::{Backend, ConfigError, InjectedBackend, Store, StoreConfig};
 
 use super::QueenOptions;
@@ -41,6 +41,11 @@ impl QueenOptions {
     /// The size limit of a bundle's canonical archive, in bytes.
     pub fn bundle_limit(&self) -> u64 {
         self.bundle_bytes.map_or(DEFAULT_BUNDLE_BYTES, |size| size.0)
+    }
+
+    /// The size limit of a dataset's files, in bytes.
+    pub(crate) fn dataset_limit(&self) -> u64 {
+        self.dataset_bytes.map_or(DEFAULT_DATASET_BYTES, |size| size.0)
     }
 
     /// Builds the client of this queen's store, if it has one. Makes no request.

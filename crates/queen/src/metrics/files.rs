@@ -19,6 +19,9 @@ pub(super) fn add(page: &mut Page, shared: &Shared) {
     let (bundles, bytes) = shared.replica.read(State::bundle_totals);
     page.gauge("antfarm_bundles", "Bundles in the replicated state.", bundles);
     page.gauge("antfarm_bundle_bytes", "Size of the bundles in the replicated state, in bytes.", bytes);
+    let (datasets, bytes) = shared.replica.read(State::dataset_totals);
+    page.gauge("antfarm_datasets", "Large local inputs that the cluster keeps or is receiving.", datasets);
+    page.gauge("antfarm_dataset_bytes", "Size of those inputs in the object store, in bytes.", bytes);
     let now = shared.cluster_wall();
     let (backups, age) = shared.replica.read(|state| (state.backups().kept.len(), newest_age(state, now)));
     page.gauge("antfarm_backups", "Verified automatic backups that the cluster keeps.", backups);

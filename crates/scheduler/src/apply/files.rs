@@ -12,7 +12,7 @@ impl Step<'_> {
     pub(super) fn files(&mut self, command: &FilesCommand) -> Answer {
         match command {
             FilesCommand::UploadBundle { upload, part, bytes } => self.upload(*upload, *part, bytes),
-            FilesCommand::PutBundle { digest, source } => self.put_bundle(*digest, source),
+            FilesCommand::PutBundle { digest, source, datasets } => self.put_bundle(*digest, source, datasets),
             FilesCommand::KeepBundle { digest } => self.keep_bundle(*digest),
             FilesCommand::SetStore { marker, replaces } => self.set_store(*marker, *replaces),
             FilesCommand::ForagerStore { forager, incarnation, marker } => {
@@ -20,6 +20,8 @@ impl Step<'_> {
                 Ok(Reply::Done)
             }
             FilesCommand::Uploading { forager, attempt } => self.uploading(*forager, *attempt),
+            FilesCommand::KeepDataset { digest, files, bytes } => Ok(self.keep_dataset(*digest, *files, *bytes)),
+            FilesCommand::CompleteDataset { digest, number } => self.complete_dataset(*digest, *number),
         }
     }
 

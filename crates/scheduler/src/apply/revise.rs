@@ -170,7 +170,7 @@ impl Step<'_> {
         };
         let old = basis.graph;
         let checked = self.check_revision(&old, command, digest.as_ref()).and_then(|is_new| match &revised {
-            Ok(revised) if is_new => self.check_bundle(revised.carried.record.shape.bundle()).map(|()| true),
+            Ok(revised) if is_new => self.check_files(&revised.carried.record.shape).map(|()| true),
             Err(refusal) if is_new => Err(refusal.clone()),
             Ok(_) | Err(_) => Ok(false),
         });

@@ -55,7 +55,7 @@ impl Step<'_> {
         if let Some(reply) = self.find_duplicate(content)? {
             return Ok(Some(reply));
         }
-        self.check_bundle(content.shape().bundle())?;
+        self.check_files(content.shape())?;
         let unknown = content.outline.tools_without(|name| self.state.manifest(name).is_some());
         if unknown.is_empty() { Ok(None) } else { Err(Refusal::UnknownTools(unknown)) }
     }

@@ -45,6 +45,7 @@ impl Step<'_> {
                     self.state.core.uploads.remove(&upload);
                 }
             }
+            Timer::Dataset(digest) => self.drop_dataset_if_unused(*digest),
             Timer::Bundle(digest) => self.drop_bundle_if_unused(*digest),
             Timer::Tombstone(name) => {
                 if self.state.core.tombstones.get(&name).is_some_and(|tombstone| tombstone.until <= now) {

@@ -1,8 +1,8 @@
-//! The commands about bundles, the object store and uploads of outputs.
+//! The commands about bundles, datasets, the object store and uploads of outputs.
 
 use std::sync::Arc;
 
-use antfarm_model::{ContentDigest, ForagerNo, Incarnation, StoreMarker};
+use antfarm_model::{ContentDigest, ForagerNo, GraphNo, Incarnation, StoreMarker};
 use serde::{Deserialize, Serialize};
 
 use super::{Command, GraphSource};
@@ -26,6 +26,8 @@ pub enum FilesCommand {
         digest: ContentDigest,
         /// Where the archive's bytes are.
         source: GraphSource,
+        /// The datasets that the archive lists, which must be complete. Any needs feature level 4.
+        datasets: Vec<ContentDigest>,
     },
     /// Renews the expiry of a stored bundle.
     KeepBundle {
@@ -56,21 +58,46 @@ pub enum FilesCommand {
         /// The attempt.
         attempt: AttemptId,
     },
+    /// Records a dataset that is about to be sent, or renews its expiry. Needs feature level 4.
+    KeepDataset {
+        /// The digest of its listing, which the proposer has validated.
+        digest: ContentDigest,
+        /// The number of its regular files.
+        files: u32,
+        /// Their total size.
+        bytes: u64,
+    },
+    /// Records that all objects of a dataset are in the cluster's namespace. Needs feature level 4.
+    CompleteDataset {
+        /// The dataset.
+        digest: ContentDigest,
+        /// The number under which the proposer has found them. It changes if the dataset expires and is sent again.
+        number: GraphNo,
+    },
 }
 
 impl FilesCommand {
     /// The size of the command's variable-length fields.
     pub fn size(&self) -> usize {
         match self {
-            Self::UploadBundle { bytes, .. } | Self::PutBundle { source: GraphSource::Inline(bytes), .. } => {
-                bytes.len()
+            Self::UploadBundle { bytes, .. } => bytes.len(),
+            Self::PutBundle { source, datasets, .. } => {
+                size_of_val(&**datasets) + if let GraphSource::Inline(bytes) = source { bytes.len() } else { 0 }
             }
-            Self::PutBundle { source: GraphSource::Uploaded { .. }, .. }
-            | Self::KeepBundle { .. }
+            Self::KeepBundle { .. }
+            | Self::KeepDataset { .. }
+            | Self::CompleteDataset { .. }
             | Self::SetStore { .. }
             | Self::ForagerStore { .. }
             | Self::Uploading { .. } => 0,
         }
+    }
+}
+
+impl Command {
+    /// Whether the command may take the number that the next graph would get.
+    pub(crate) fn may_number_dataset(&self) -> bool {
+        matches!(self, Self::Files(command) if matches!(**command, FilesCommand::KeepDataset { .. }))
     }
 }
 

@@ -356,6 +356,15 @@ pub enum Refusal {
         /// The limit.
         limit: usize,
     },
+    /// No dataset has this digest, or some of its blocks were never sent.
+    #[error("there is no complete dataset {0}: it was never sent, or it expired unused; send it again")]
+    UnknownDataset(ContentDigest),
+    /// This node takes a local path, or a dataset that the graph's bundle does not list.
+    #[error(
+        "the node {0} takes a local file that was not sent with the graph: use `antfarm submit` or `antfarm schedule \
+         apply`, or POST it to /v1/datasets and list it in the bundle"
+    )]
+    UnlistedDataset(Box<str>),
 }
 
 fn abbreviated_list(first: &[Name], count: usize) -> String {

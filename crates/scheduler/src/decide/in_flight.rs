@@ -77,7 +77,7 @@ struct Proposal {
     open: Option<(AttemptId, ForagerNo)>,
     foragers: BTreeSet<ForagerNo>,
     graphs: BTreeSet<GraphNo>,
-    /// Whether the proposal submits graphs.
+    /// Whether the proposal may take graph numbers.
     submits: bool,
 }
 
@@ -127,6 +127,7 @@ impl InFlight {
                 Command::Access(command) => foragers.extend(command.revoked_forager(state)),
                 Command::Submit(_) | Command::SubmitBatch(_) => noted.submits = true,
                 Command::Resources(command) => noted.reserves |= matches!(**command, ResourceCommand::Reserve(_)),
+                Command::Files(_) => noted.submits |= command.may_number_dataset(),
                 Command::Schedule(_) => noted.submits |= command.scheduled_graph().is_some(),
                 #[expect(deprecated, reason = "released commands stay valid")]
                 Command::PutTool(_)
@@ -155,7 +156,6 @@ impl InFlight {
                 | Command::Drill(_)
                 | Command::Request(_)
                 | Command::Restore(_)
-                | Command::Files(_)
                 | Command::Flow(_)
                 | Command::Configure(_)
                 | Command::Started { .. }

@@ -84,6 +84,9 @@ fn submitted(state: &State, commands: &[&Command]) -> Vec<PendingNode> {
         if command.scheduled_graph().is_some() {
             break; // later graph numbers are unpredictable: this run may or may not take one
         }
+        if command.may_number_dataset() {
+            break;
+        }
         if matches!(command, Command::SubmitBatch(_)) {
             break; // decoding it takes longer than waiting for the next entry
         }

@@ -37,6 +37,8 @@ pub(crate) enum Timer {
     Bundle(Box<ContentDigest>),
     /// A child's next deadline or `not_before` time.
     Child(GraphNo, u32),
+    /// The end of the time for which a dataset is kept without users.
+    Dataset(Box<ContentDigest>),
 }
 
 #[derive(Debug, Default, PartialEq)]

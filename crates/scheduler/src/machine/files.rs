@@ -77,17 +77,17 @@ impl State {
         holder.is_some_and(|record| record.is_uploading(attempt))
     }
 
-    /// Whether no graph has this number, now or in any later state.
+    /// Whether no graph and no dataset has this number, now or in any later state.
     #[doc(hidden)]
     pub fn is_graph_gone(&self, graph: GraphNo) -> bool {
-        graph < self.core.next_graph && self.graph(graph).is_none()
+        graph < self.core.next_graph && self.graph(graph).is_none() && !self.is_dataset(graph)
     }
 
     /// Whether this or a later state of this cluster may refer to an attempt's files. Once `false`, it stays `false`,
     /// so the files may be deleted on the evidence of any replica. Always `true` for another cluster's namespace.
     #[doc(hidden)]
     pub fn may_need(&self, key: &ObjectKey) -> bool {
-        if self.namespace() != Some(key.namespace) {
+        if self.namespace() != Some(key.namespace) || self.is_dataset(key.graph) {
             return true;
         }
         let attempt = AttemptId::from(*key);
@@ -142,6 +142,7 @@ impl State {
             assert_eq!(record.users, users[digest], "bundle {digest}: its users are counted");
             assert!(record.users > 0 || record.kept_until > core.elapsed, "bundle {digest}: unused and expired");
         }
+        self.check_datasets();
         for record in core.foragers.values() {
             for id in record.files.iter().flat_map(|files| &files.uploading) {
                 let has_started = record.attempt(id).is_some_and(|attempt| attempt.started_at.is_some());

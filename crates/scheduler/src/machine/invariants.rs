@@ -81,6 +81,7 @@ impl State {
             foragers,
             forager_names,
             graphs,
+            datasets,
             schedules,
             open_attempts,
             finished,
@@ -102,6 +103,7 @@ impl State {
         assert_eq!(*foragers, derived.foragers, "the index of foragers is derived");
         assert_eq!(*forager_names, derived.forager_names, "the names of foragers are derived");
         assert_eq!(*graphs, derived.graphs, "the index of graphs is derived");
+        assert_eq!(*datasets, derived.datasets, "the numbers of datasets are derived");
         assert_eq!(*schedules, derived.schedules, "the index of schedules is derived");
         assert_eq!(*open_attempts, derived.open_attempts, "who holds attempts of which graph is derived");
         assert_eq!(*finished, derived.finished, "the index of finished graphs is derived");

@@ -26,8 +26,8 @@ pub struct BackupRecord {
     pub graphs: u64,
     /// The number of those that had not finished.
     pub open_graphs: u64,
-    /// The open graphs that declare outputs, in order. Those that a newer kept backup pins are left out, because it is
-    /// forgotten later.
+    /// The open graphs that declare outputs, and the datasets of open graphs and of schedules, in order. Those that a
+    /// newer kept backup pins are left out, because it is forgotten later.
     pub pinned: Vec<GraphNo>,
 }
 

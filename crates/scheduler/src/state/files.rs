@@ -1,17 +1,18 @@
-//! The cluster's bundles, and the identity of its object store.
+//! The cluster's bundles and datasets, and the identity of its object store.
 
 use std::fmt;
 use std::sync::Arc;
 
 use antfarm_model::{ContentDigest, Elapsed, Fence, Namespace, Span, StoreMarker};
 
-use super::{Archive, Backups, Core};
+use super::{Archive, Dataset, Backups, Core};
 use crate::collections::{COUNTERS, Memo, SharedMap, allocated, of_shared};
 
 /// The replicated state about files that belongs to no graph and no forager. Empty below feature level 3.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub(crate) struct Files {
     pub(crate) bundles: SharedMap<ContentDigest, BundleRecord>,
+    pub(crate) datasets: SharedMap<ContentDigest, Dataset>,
     pub(crate) marker: Option<StoreMarker>,
     /// The namespaces of the clusters that restores replaced, oldest first, each with a lower bound of its fences.
     pub(crate) inherited: Vec<(Fence, Namespace)>,
@@ -22,6 +23,8 @@ pub(crate) struct Files {
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) struct BundleRecord {
     pub(crate) archive: StoredBundle,
+    /// The datasets that the archive lists, sorted.
+    pub(crate) datasets: Arc<[ContentDigest]>,
     /// The bundle is kept until this time even without users.
     pub(crate) kept_until: Elapsed,
     /// The number of graphs and schedules that use the bundle.
@@ -51,11 +54,16 @@ impl Files {
         self.inherited.drain(..self.inherited.len().saturating_sub(Self::MAX_INHERITED));
     }
 
+    pub(crate) fn datasets_of(&self, bundle: Option<ContentDigest>) -> &[ContentDigest] {
+        bundle.and_then(|digest| self.bundles.get(&digest)).map_or(&[], |record| &record.datasets)
+    }
+
     /// Memory use in bytes. O(parts).
     pub(crate) fn bytes(&self) -> usize {
-        let archives = self.bundles.iter().map(|(_, record)| record.archive.bytes());
+        let archives = self.bundles.iter().map(|(_, record)| record.archive.bytes() + size_of_val(&*record.datasets));
         self.archive.bytes()
             + self.bundles.bytes()
+            + self.datasets.bytes()
             + archives.sum::<usize>()
             + size_of_val(&*self.inherited)
             + self.backups.bytes()

@@ -2,6 +2,7 @@
 
 mod backups;
 mod bundles;
+mod datasets;
 mod expiry;
 mod formats;
 mod histories;
@@ -72,7 +73,7 @@ pub(crate) fn submit(text: &str, bundle: Option<ContentDigest>) -> Command {
 }
 
 pub(crate) fn put_bundle(digest: ContentDigest) -> Command {
-    FilesCommand::PutBundle { digest, source: GraphSource::Inline(Arc::from(*b"archive")) }.into()
+    FilesCommand::PutBundle { digest, source: GraphSource::Inline(Arc::from(*b"archive")), datasets: Vec::new() }.into()
 }
 
 /// Runs the graph `g` with these fields on [`with_store`]. It reloads the state from a snapshot at each step.

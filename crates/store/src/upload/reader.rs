@@ -12,7 +12,7 @@ use crate::listing::{BLOCK_BYTES, Contents, MAX_ENTRIES, MAX_LISTING_BYTES, bloc
 use crate::pool::{Pool, Pooled};
 use crate::{ListedFile, Listing};
 
-pub(super) struct Reader {
+pub(crate) struct Reader {
     root: PathBuf,
     /// Has the digests of the blocks that have been read, and of the files that end in them.
     contents: Contents,
@@ -22,8 +22,12 @@ pub(super) struct Reader {
 }
 
 impl Reader {
-    pub(super) fn new(root: PathBuf, patterns: &[FilePattern]) -> Result<Self, UploadError> {
-        let mut entries = select(&root, patterns, Filter::Everything, MAX_ENTRIES)?;
+    pub(crate) fn new(root: PathBuf, patterns: &[FilePattern]) -> Result<Self, UploadError> {
+        let entries = select(&root, patterns, Filter::Everything, MAX_ENTRIES)?;
+        Self::of_entries(root, entries)
+    }
+
+    pub(crate) fn of_entries(root: PathBuf, mut entries: Vec<Entry>) -> Result<Self, UploadError> {
         entries.sort_by(|a, b| a.path.cmp(&b.path));
         check_entries(&entries)?;
         let with_digest = |entry: Entry| {
@@ -39,12 +43,12 @@ impl Reader {
         })
     }
 
-    pub(super) fn bytes(&self) -> u64 {
+    pub(crate) fn bytes(&self) -> u64 {
         self.contents.listing.bytes()
     }
 
     /// Reads the next new block, or an earlier one again, which must not have changed.
-    pub(super) fn read(&mut self, number: u64, pool: &Pool) -> Result<Pooled, UploadError> {
+    pub(crate) fn read(&mut self, number: u64, pool: &Pool) -> Result<Pooled, UploadError> {
         let window = block_span(number, self.bytes());
         let Contents { listing: Listing { entries }, blocks } = &mut self.contents;
         let first = entries.partition_point(|file| file.span().end <= window.start);
@@ -82,11 +86,8 @@ impl Reader {
         Ok(buffer)
     }
 
-    /// Encodes the listing, once. Fails unless all blocks have been read.
-    pub(super) fn finish(&mut self, key: ObjectKey) -> Result<(Outputs, Bytes), UploadError> {
-        if let Some(finished) = &self.finished {
-            return Ok(finished.clone());
-        }
+    /// Encodes the listing. Fails unless all blocks have been read.
+    pub(crate) fn listing(&self) -> Result<Vec<u8>, UploadError> {
         if (self.contents.blocks.len() as u64) < self.bytes().div_ceil(BLOCK_BYTES) {
             return Err(UploadError::Changed);
         }
@@ -94,6 +95,15 @@ impl Reader {
         if json.len() > MAX_LISTING_BYTES {
             return Err(UploadError::TooLarge);
         }
+        Ok(json)
+    }
+
+    /// Encodes the listing once, and describes the stored files.
+    pub(crate) fn finish(&mut self, key: ObjectKey) -> Result<(Outputs, Bytes), UploadError> {
+        if let Some(finished) = &self.finished {
+            return Ok(finished.clone());
+        }
+        let json = self.listing()?;
         let outputs =
             Outputs { key, listing: digest(&json), files: self.contents.listing.files(), bytes: self.bytes() };
         Ok(self.finished.insert((outputs, json.into())).clone())

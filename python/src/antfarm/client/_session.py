@@ -91,7 +91,7 @@ class Session:
     def _send(self, request: Request, *, is_safe: bool = False) -> Response:
         """Returns a successful response. `is_safe` marks a write whose late duplicate is harmless."""
         deadline = monotonic() + self._transport.timeout + request.hold_seconds
-        if request.is_write and not request.path.startswith("/v1/bundles"):  # bundles are deduplicated by digest
+        if request.is_write and not request.path.startswith(("/v1/bundles", "/v1/datasets")):  # named by digest
             response = self._write(request, is_safe, deadline)
         else:
             response = self._search(request, Copies.HARMLESS, deadline)

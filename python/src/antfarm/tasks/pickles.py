@@ -50,10 +50,12 @@ class Pickled(BasePickler):  # type: ignore[misc]  # cloudpickle has no annotati
     """
 
     def __init__(self, value: Any, classes: dict[str, type] | None = None, *, defines_all: bool = False) -> None:
-        stream = io.BytesIO()
+        # The pickler writes a large `bytes` or `bytearray` as the object itself, so the list holds no copy of it.
+        self.stream: list[bytes | bytearray] = []
         self.parts: list[memoryview] = []
         # A method as the callback would form a cycle, which keeps large values until the next garbage collection.
-        super().__init__(stream, protocol=5, buffer_callback=partial(stays_in_stream, self.parts))
+        file = SimpleNamespace(write=self.stream.append)
+        super().__init__(file, protocol=5, buffer_callback=partial(stays_in_stream, self.parts))
         self.kind, self.classes, self.defines_all = type(value), classes, defines_all
         self.variables: set[str] = set()
         self.modules: set[str] = set()
@@ -65,7 +67,6 @@ class Pickled(BasePickler):  # type: ignore[misc]  # cloudpickle has no annotati
             raise
         except Exception as error:
             raise UnsupportedValue(f"it has the type {self.kind.__qualname__}, and pickle says: {error}") from error
-        self.parts.insert(0, memoryview(stream.getvalue()))
         self.size = sum(map(len, self.chunks()))
 
     def reducer_override(self, value: Any) -> Any:
@@ -102,10 +103,12 @@ class Pickled(BasePickler):  # type: ignore[misc]  # cloudpickle has no annotati
         return reduced
 
     def chunks(self) -> Iterator[bytes | memoryview]:
-        header = struct.pack(f"<{len(self.parts) + 1}Q", len(self.parts), *map(len, self.parts))
-        yield from (header, self.parts[0])
-        offset = len(header) + len(self.parts[0])
-        for part in self.parts[1:]:
+        stream = [memoryview(piece).cast("B") for piece in self.stream if piece]
+        sizes = [sum(map(len, stream)), *map(len, self.parts)]
+        header = struct.pack(f"<{len(sizes) + 1}Q", len(sizes), *sizes)
+        yield from (header, *stream)
+        offset = len(header) + sizes[0]
+        for part in self.parts:
             yield from (bytes(-offset % ALIGNMENT), part)
             offset += -offset % ALIGNMENT + len(part)
 

@@ -26,6 +26,8 @@ FILE, PICKLE, MAPPING = "file", "pickle", "mapping"
 STATE = "@state"
 # The directories of an attempt that hold the files of its arguments and of its result.
 INPUTS, OUTPUTS = "_in", "_out"
+# How the id of a local file begins if it is a dataset, which the forager places in a directory of that name.
+DATASET = ".dataset-"
 # A graph document may nest 64 levels, including those of its sub-graphs.
 MAX_DEPTH = 40
 # Python refuses to convert longer integers to and from text.

@@ -13,7 +13,6 @@ use tokio::time::{Instant, sleep};
 use super::wait::until_finished;
 use crate::console::Console;
 use crate::exit::{Exit, Stop};
-use crate::input::bundle;
 use crate::input::graph_file::Submission;
 use crate::input::run_args::ParamArgs;
 use crate::output::retry_plan;
@@ -111,9 +110,7 @@ impl Retry {
         console: &Console,
     ) -> anyhow::Result<GraphRetry> {
         let mut submission = Submission::read_revision(file, graph, self.params.options(file)?)?;
-        if submission.has_files() {
-            submission.pack(bundle::limit(client).await?)?;
-        }
+        submission.prepare(client, console).await?;
         check_is_same_graph(&submission, options, client, console).await?;
         let retried = once_stopped(console, || submission.revise(client, options)).await;
         let retried = retried.map_err(|error| submission.with_positions(error))?;

@@ -13,7 +13,8 @@ use super::show::next_run;
 use crate::commands::check::now;
 use crate::console::Console;
 use crate::exit::Stop;
-use crate::input::bundle::{self, Packed};
+use crate::input::bundle::Packed;
+use crate::input::datasets;
 use crate::input::graph_file::or_too_old;
 use crate::input::run_args::ParamArgs;
 use crate::input::schedule_file::{self, FileError, ScheduleSource};
@@ -22,7 +23,7 @@ use crate::input::source::Source;
 /// Create or change schedules
 ///
 /// Each file (YAML or JSON) has one schedule. Its graph is inline or a path relative to the file; the cluster stores a
-/// copy of it and of its `files`, so apply the schedule again after editing either. A paused schedule stays paused.
+/// copy of it, of its `files` and of its local inputs, so apply it again after an edit. A paused schedule stays paused.
 #[derive(Debug, Args)]
 #[command(after_long_help = include_str!("../../help/schedule-apply.txt"))]
 pub(super) struct Apply {
@@ -45,7 +46,8 @@ struct Checked {
 impl Apply {
     pub(super) async fn run(&self, client: &Client, console: &Console) -> anyhow::Result<()> {
         let mut applied = Vec::new();
-        for checked in self.read(client).await? {
+        for checked in self.read(client, console).await? {
+            datasets::send(checked.bundle.as_ref().map_or(&[], |packed| &packed.datasets), client, console).await?;
             let (mut answer, source) = (checked.send(client).await?, &checked.source);
             let about_files = checked.bundle.iter().flat_map(|bundle| bundle.warnings(&checked.graph));
             for Fault { path, message, .. } in about_files.map(ScheduleFile::in_graph) {
@@ -64,7 +66,7 @@ impl Apply {
     }
 
     /// Reads and validates all files and packs their bundles, before any schedule is sent.
-    async fn read(&self, client: &Client) -> anyhow::Result<Vec<Checked>> {
+    async fn read(&self, client: &Client, console: &Console) -> anyhow::Result<Vec<Checked>> {
         let mut all: Vec<Checked> = Vec::new();
         for path in &self.files {
             let source = ScheduleSource::new(path, Source::read(path)?, self.params.options(path)?);
@@ -75,7 +77,7 @@ impl Apply {
                 return Err(Stop::usage(format!("{first} and {second} both have the id {id}")));
             }
             let bundle = match source.selection(&schedule).map_err(invalid)? {
-                Some(selection) => Some(source.pack(&selection, bundle::limit(client).await?).map_err(invalid)?),
+                Some(selection) => Some(source.pack(&selection, selection.limits(client).await?, console).map_err(invalid)?),
                 None => None,
             };
             all.push(Checked { source, schedule, graph, bundle });
@@ -86,7 +88,7 @@ impl Apply {
 
 impl Checked {
     async fn send(&self, client: &Client) -> anyhow::Result<ScheduleChange> {
-        let (id, body, kind) = (self.schedule.id.as_str(), schedule_file::body(&self.schedule), "application/json");
+        let (id, body, kind) = (self.schedule.id.as_str(), schedule_file::body(&self.schedule, self.bundle.as_ref()), "application/json");
         let put = || client.put_schedule(id, body.clone(), kind, self.bundle.as_ref().map(|bundle| bundle.digest));
         let sent = match &self.bundle {
             None => put().await,

@@ -18,7 +18,8 @@ const GIT_TIMEOUT: Duration = Duration::from_secs(5);
 impl Selection {
     /// Warns if the patterns select such a file. There is no warning without Git, outside a repository, or after
     /// [`GIT_TIMEOUT`].
-    pub(super) fn ignored_warning(&self, packed: &[FilePath]) -> Option<Fault> {
+    pub(super) fn ignored_warning(&self, packed: &[FilePath], sent: &[FilePath]) -> Option<Fault> {
+        self.patterns.first()?;
         // `core.fsmonitor` would let the repository's configuration start a program.
         let list = ["-c", "core.fsmonitor=false", "ls-files", "-z", "--cached", "--ignored"];
         let mut git = Command::new("git");
@@ -29,6 +30,7 @@ impl Selection {
         let mut left_out = paths.filter(|path| {
             self.patterns.iter().any(|pattern| pattern.selects(path))
                 && !packed.contains(path)
+                && sent.iter().all(|sent| path.below(sent).is_none())
                 && self.root.join(path.as_str()).exists()
         });
         let first = left_out.next()?;

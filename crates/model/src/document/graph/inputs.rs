@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::declared::Size;
-use super::files;
+use super::{datasets, files};
 use super::reference::Resolver;
 use super::sub_graph;
 use crate::document::errors::Errors;
@@ -12,7 +12,7 @@ use crate::document::path::Path;
 use crate::document::place::Place;
 use crate::document::quote::quote;
 use crate::document::{Key, Value, suggestion};
-use crate::{Dependency, FilePath, FilePattern, Input, InvalidPath, MAX_INPUTS, Name, NodeNo};
+use crate::{DatasetInput, Dependency, FilePath, FilePattern, Input, InvalidPath, MAX_INPUTS, Name, NodeNo};
 
 /// How many bytes of paths and patterns are compared for one graph. Later paths are checked only when the node runs.
 const MAX_COMPARED_BYTES: usize = 64 << 20;
@@ -29,13 +29,14 @@ pub(super) struct Producers {
 }
 
 impl Producers {
-    /// Reads `inputs`: `NODE[/PATH]`, a map from place to that, or a list of either. The result is sorted.
+    /// Reads `inputs`: `NODE[/PATH]`, a dataset or a local path, a map from place to those, or a list of either.
+    /// The results are sorted.
     pub(super) fn inputs(
         &mut self,
         place: Place<'_, '_>,
         resolver: Resolver<'_, '_, '_>,
         errors: &mut Errors,
-    ) -> Option<Vec<Input>> {
+    ) -> Option<(Vec<Input>, Vec<DatasetInput>)> {
         let items = if let Value::List(items) = &place.tree.value { items } else { std::slice::from_ref(place.tree) };
         let count: usize =
             items.iter().map(|item| if let Value::Map(entries) = &item.value { entries.len() } else { 1 }).sum();
@@ -43,7 +44,8 @@ impl Producers {
             let message = || format!("has {count} inputs; at most {MAX_INPUTS} are allowed. Use an array node");
             return place.reject(errors, message);
         }
-        let mut reader = Reader { producers: self, resolver, errors, inputs: BTreeSet::new(), taken: BTreeSet::new() };
+        let (inputs, datasets, taken) = Default::default();
+        let mut reader = Reader { producers: self, resolver, errors, inputs, datasets, taken };
         if matches!(place.tree.value, Value::List(_)) {
             for (index, tree) in items.iter().enumerate() {
                 reader.item(Place { tree, path: &Path::Index(place.path, index) });
@@ -51,7 +53,7 @@ impl Producers {
         } else {
             reader.item(place);
         }
-        Some(reader.inputs.into_iter().collect())
+        Some((reader.inputs.into_iter().collect(), reader.datasets.into_iter().collect()))
     }
 
     /// Reads the `inputs` of a node with `graph`: the nodes that the `inputs` within the sub-graph may name.
@@ -61,8 +63,9 @@ impl Producers {
         resolver: Resolver<'_, '_, '_>,
         errors: &mut Errors,
     ) -> Option<Vec<(Name, NodeNo)>> {
-        let (inputs, declared) = (self.inputs(place, resolver, errors)?, resolver.declared);
-        if inputs.iter().any(|input| input.path.is_some() || input.place.is_some() || input.of.index.is_some()) {
+        let ((inputs, datasets), declared) = (self.inputs(place, resolver, errors)?, resolver.declared);
+        let selects = |input: &Input| input.path.is_some() || input.place.is_some() || input.of.index.is_some();
+        if !datasets.is_empty() || inputs.iter().any(selects) {
             let message =
                 "on a node with graph, list only names of nodes; the sub-graph's nodes then choose their files";
             errors.strictly(|errors| place.report(errors, || message.to_owned()));
@@ -121,6 +124,7 @@ struct Reader<'r, 'c, 't, 'p> {
     resolver: Resolver<'c, 't, 'p>,
     errors: &'r mut Errors,
     inputs: BTreeSet<Input>,
+    datasets: BTreeSet<DatasetInput>,
     /// The places that the inputs name, each with the path that an array's instances keep below it.
     taken: BTreeSet<(FilePath, Option<FilePath>)>,
 }
@@ -152,6 +156,17 @@ impl Reader<'_, '_, '_, '_> {
         let text = place.text(self.errors)?;
         let target =
             key.map(|key| file_path(&key.text).map_err(|why| self.errors.add(place.path, key.position, || why)));
+        if datasets::is_dataset(text) {
+            let input = datasets::read(text, target.transpose().ok()?);
+            let input = input.map_err(|why| place.report(self.errors, || why)).ok()?;
+            let named = input.place.clone().or_else(|| input.path.clone());
+            // Two local paths with one place compile to equal inputs.
+            let is_local = input.dataset == DatasetInput::LOCAL;
+            if self.datasets.insert(input) || is_local {
+                self.take(named, None, place, key);
+            }
+            return Some(());
+        }
         let (node, path) = text.split_once('/').unwrap_or((text, ""));
         if matches!(node, "" | "." | "..") {
             let message = || format!("{} must start with a node's name, as in fetch/rows.txt", quote(text));
@@ -189,20 +204,26 @@ impl Reader<'_, '_, '_, '_> {
         }
         let named = input.place.clone().or_else(|| input.path.clone().filter(|_| is_plain));
         let below = input.path.clone().filter(|_| is_whole_array);
-        if self.inputs.insert(input)
-            && let Some(named) = named
+        if self.inputs.insert(input) {
+            self.take(named, below, place, key);
+        }
+        Some(())
+    }
+
+    /// Reports a place that another input has.
+    fn take(&mut self, named: Option<FilePath>, below: Option<FilePath>, place: Place<'_, '_>, key: Option<&Key<'_>>) {
+        if let Some(named) = named
             && !self.taken.insert((named.clone(), below))
         {
             let message =
                 || format!("another input is already placed at {}; choose another place", quote(named.as_str()));
             self.errors.add(place.path, key.map_or(place.tree.position, |key| key.position), message);
         }
-        Some(())
     }
 }
 
 /// Checks a place, or the path of an output.
-fn file_path(text: &str) -> Result<FilePath, String> {
+pub(super) fn file_path(text: &str) -> Result<FilePath, String> {
     let problem = match FilePath::new(text) {
         Ok(_) if text.contains(['*', '?']) => "an input names one file or directory, not a glob".to_owned(),
         Ok(_) if text.contains('\n') => files::LINE_BREAK.to_owned(),

@@ -173,14 +173,16 @@ impl<'c, 't, 'p> Compiler<'c, 't, 'p> {
         let launch = run.as_ref().map(|_| launch::read(place, &fields, &self.defaults, errors)).unwrap_or_default();
         let run = run.map(|run| run.options).unwrap_or_default();
         let (none_failed, any_succeeded) = (trigger.is_join(), trigger == Trigger::AnySucceeded);
-        let options = NodeOptions { none_failed, any_succeeded, run, launch, ..self.options(place, &fields, resolver) };
+        let mut options = NodeOptions { none_failed, any_succeeded, run, launch, ..self.options(place, &fields, resolver) };
         after.extend(options.sources());
         let errors = &mut *self.errors;
         let inputs = fields.optional("inputs", errors, |place, errors| {
             action.is_none().then(|| self.producers.inputs(place, resolver, errors))?
         });
+        let (inputs, datasets) = inputs.unwrap_or_default();
+        options.datasets.extend(datasets);
         let outputs = fields.optional("outputs", errors, files::patterns);
-        let files = NodeFiles { inputs: inputs.unwrap_or_default(), outputs: outputs.unwrap_or_default() };
+        let files = NodeFiles { inputs, outputs: outputs.unwrap_or_default() };
         if !files.inputs.is_empty() || !files.outputs.is_empty() {
             after.extend(files.inputs.iter().map(|input| input.of));
             node.files = Some(shared(&mut self.file_sets, files));
@@ -221,7 +223,9 @@ impl<'c, 't, 'p> Compiler<'c, 't, 'p> {
                 &self.limits,
                 self.errors,
             );
-            options.action = graph.map(Action::Graph);
+            if let Some((graph, datasets)) = graph {
+                (options.action, options.datasets) = (Some(Action::Graph(graph)), datasets);
+            }
         } else if options.action.is_none() {
             options.backoff = options.backoff.or(self.defaults.backoff);
             options.near_inputs =

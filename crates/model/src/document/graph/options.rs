@@ -33,6 +33,7 @@ pub(super) fn read(fields: &Fields<'_, '_>, resolver: Resolver<'_, '_, '_>, erro
         run: RunOptions::default(),
         launch: LaunchOptions::default(),
         near_inputs: false,
+        datasets: Vec::new(),
     }
 }
 

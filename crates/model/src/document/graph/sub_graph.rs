@@ -17,7 +17,7 @@ use crate::document::path::Path;
 use crate::document::place::Place;
 use crate::document::quote::quote;
 use crate::document::{Format, Key, Tree, Value, expansion, literal, read, written};
-use crate::{Fault, GraphDefinition, Limits, Name, NodeDefinition, NodeNo, SubGraph};
+use crate::{DatasetInput, Fault, GraphDefinition, Limits, Name, NodeDefinition, NodeNo, SubGraph};
 
 /// The room in a child's names for an index and its dot.
 const INDEX_LENGTH: usize = 10;
@@ -61,7 +61,8 @@ pub fn read_child(graph: &SubGraph, args: &str, limits: &Limits) -> Result<Graph
     read().map_err(|errors| errors.into_iter().map(|error| Fault { position: None, ..error }).collect())
 }
 
-/// Checks the `graph` of `node`. It inherits the `defaults` that it does not set itself.
+/// Checks the `graph` of `node`. It inherits the `defaults` that it does not set itself. Also returns the
+/// datasets that its nodes take.
 pub(super) fn read<'t>(
     node: Place<'t, '_>,
     defaults: Option<&'t Tree<'t>>,
@@ -69,7 +70,7 @@ pub(super) fn read<'t>(
     resolver: Resolver<'_, '_, '_>,
     limits: &Limits,
     errors: &mut Errors,
-) -> Option<SubGraph> {
+) -> Option<(SubGraph, Vec<DatasetInput>)> {
     let place =
         Place { tree: node.tree.field("graph").filter(|_| !errors.is_full())?, path: &Path::Key(node.path, "graph") };
     let (outer, name) = (resolver.declared.nesting, resolver.declared.nodes[resolver.of.0 as usize].name?);
@@ -98,13 +99,10 @@ pub(super) fn read<'t>(
     let uses_store = child.uses_store()
         || nodes_of(place.tree)
             .any(|(_, node)| ["inputs", "outputs", "keep_on_failure"].iter().any(|field| node.field(field).is_some()));
-    Some(SubGraph {
-        document: document.into(),
-        tools: tools.into_iter().cloned().collect(),
-        imports,
-        uses_store,
-        needs_level_4,
-    })
+    let datasets: BTreeSet<_> = child.nodes.iter().flat_map(NodeDefinition::datasets).map(|it| it.dataset).collect();
+    let whole = |dataset| DatasetInput { dataset, path: None, place: None };
+    let (document, tools) = (document.into(), tools.into_iter().cloned().collect());
+    Some((SubGraph { document, tools, imports, uses_store, needs_level_4 }, datasets.into_iter().map(whole).collect()))
 }
 
 impl SubGraph {

@@ -24,6 +24,7 @@ impl From<Refusal> for Problem {
             Refusal::BadGraph(_)
             | Refusal::UnsoundGraph(_)
             | Refusal::ResultTooLarge
+            | Refusal::UnlistedDataset(_)
             | Refusal::ParamsTooLarge { .. }
             | Refusal::InvalidRunTimes => Self::new(Kind::Invalid, detail),
             Refusal::UnknownGraph
@@ -40,7 +41,7 @@ impl From<Refusal> for Problem {
             Refusal::RepeatsIrrevocable { .. } | Refusal::DeadlinePassedInRestore { .. } => {
                 Self::new(Kind::ConfirmationRequired, detail)
             }
-            Refusal::UnknownBundle(_) => Self::new(Kind::UnknownBundle, detail),
+            Refusal::UnknownBundle(_) | Refusal::UnknownDataset(_) => Self::new(Kind::UnknownBundle, detail),
             Refusal::TooManyUploads => Self::overloaded(detail),
             Refusal::RequestExpired => Self::new(Kind::RequestExpired, detail),
             Refusal::RequestIdReused => Self::new(Kind::KeyReused, detail),

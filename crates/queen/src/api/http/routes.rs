@@ -3,6 +3,7 @@
 use std::borrow::Cow;
 
 use antfarm_api::{Access, OPENAPI, Operation};
+use antfarm_store::Blocks;
 use axum::Router;
 use axum::extract::{DefaultBodyLimit, Request};
 use axum::http::{HeaderMap, HeaderValue, Method, StatusCode, header};
@@ -28,9 +29,9 @@ use crate::api::resources::foragers::{self, session};
 use crate::api::resources::graphs::{self, batch, cancel, durations, resume, retry, structure, submit, timeline};
 use crate::api::resources::nodes::{self, answer, attempts, decide, explain, files, logs, pending, results};
 use crate::api::resources::store::{self, prune};
-use crate::api::resources::{archive, bundles, dashboard, events, health, schedules, tokens, tools};
+use crate::api::resources::{archive, datasets, bundles, dashboard, events, health, schedules, tokens, tools};
 
-/// The limit of every request body except a graph or a bundle.
+/// The limit of every request body except a graph, a bundle or a part of a dataset.
 const SMALL_BODY: BodyLimit = BodyLimit::Bytes(1 << 20);
 
 /// All routes of the API.
@@ -85,6 +86,7 @@ fn handler(operation: Operation, ends: &tunnel::Ends) -> (Handler, Option<Leader
     let current = route(LeaderCheck::Current, SMALL_BODY);
     let proposed = route(LeaderCheck::Quorum, SMALL_BODY);
     let submitted = route(LeaderCheck::Quorum, BodyLimit::Graph);
+    let of_size = |bytes| route(LeaderCheck::Current, BodyLimit::Bytes(bytes));
     match operation {
         Operation::FrontPage => (Handler::new(dashboard::show), None),
         Operation::OpenApi => (Handler::new(openapi), None),
@@ -176,6 +178,9 @@ fn handler(operation: Operation, ends: &tunnel::Ends) -> (Handler, Option<Leader
         Operation::PutBundle => (Handler::new(bundles::put), route(LeaderCheck::Current, BodyLimit::Bundle)),
         Operation::KeepBundle => (Handler::new(bundles::keep), current),
         Operation::ReadBundle => (Handler::new(bundles::read), current),
+        Operation::ShowDatasets => (Handler::new(datasets::summary), current),
+        Operation::PutDataset => (Handler::new(datasets::put), of_size(Blocks::MAX_LISTING_BYTES)),
+        Operation::PutDatasetBlock => (Handler::new(datasets::put_block), of_size(Blocks::BYTES)),
         Operation::ListFiles => (Handler::new(files::list), None),
         Operation::ReadFile => (Handler::new(files::content), None),
         Operation::ReadFiles => (Handler::new(files::archive), None),

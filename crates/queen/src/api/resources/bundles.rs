@@ -35,9 +35,9 @@ pub(crate) async fn put(api: Api, _: NoQuery, body: Bytes) -> Result<(StatusCode
     let mut room = api.reserve_for_body(&body, || Ok(BUNDLE_COPIES * limit.min(affordable))).await?;
     let read = move || {
         let bundle = Bundle::read(&body, limit.min(affordable));
-        bundle.map(|it| (it.digest(), it.archive().len(), it.file_count(), Upload::new(it.archive(), part_bytes)))
+        bundle.map(|it| (it.digest(), it.archive().len(), it.file_count(), it.datasets(), Upload::new(it.archive(), part_bytes)))
     };
-    let (digest, bytes, files, upload) = api.run_with_parse_permit(read).await?.map_err(|error| {
+    let (digest, bytes, files, datasets, upload) = api.run_with_parse_permit(read).await?.map_err(|error| {
         if !error.is_too_large() {
             Problem::new(Kind::Invalid, format!("the bundle is not valid: {error}"))
         } else if limit <= affordable {
@@ -49,6 +49,12 @@ pub(crate) async fn put(api: Api, _: NoQuery, body: Bytes) -> Result<(StatusCode
             Problem::new(Kind::OutOfCapacity, detail)
         }
     })?;
+    let datasets = datasets.map_err(|why| Problem::new(Kind::Invalid, format!("the bundle is not valid: {why}")))?;
+    // The list shares an entry with one part.
+    if size_of_val(&*datasets) > part_bytes / 2 {
+        let detail = format!("the bundle has {} datasets: send fewer, or raise limits.entry_bytes", datasets.len());
+        return Err(Problem::new(Kind::TooLarge, detail));
+    }
     room.shrink_to(BUNDLE_COPIES * bytes as u64);
     let view = Json(BundleView { digest: digest.to_string(), bytes: bytes as u64, files: Some(files) });
 
@@ -67,7 +73,7 @@ pub(crate) async fn put(api: Api, _: NoQuery, body: Bytes) -> Result<(StatusCode
         let id = upload.id;
         let part = |part, _, bytes| FilesCommand::UploadBundle { upload: id, part, bytes }.into();
         let source = leader.propose_parts(upload, part).await?;
-        leader.propose(FilesCommand::PutBundle { digest, source }.into()).await
+        leader.propose(FilesCommand::PutBundle { digest, source, datasets }.into()).await
     };
     api.run_to_completion(commit, held).await?;
     Ok((StatusCode::CREATED, view))

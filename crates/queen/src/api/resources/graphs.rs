@@ -101,6 +101,7 @@ pub(crate) async fn show(
     let submitted_by = api.read_source(archived, |state| state.submitter(number).map(ToString::to_string));
     let schedule = api.scheduled_as(&snapshot.graph).filter(|_| archived.is_none());
     let held_by_backup = archived.is_none() && api.shared.replica.read(|state| state.backups().pins(number));
+    let datasets = api.shared.replica.read(|state| state.dataset_totals_of(snapshot.graph.shape().bundle()));
     let build = move |it: &GraphSnapshot| {
         let (mut view, shape) = (it.graph_view(), it.graph.shape());
         view.schedule = schedule;
@@ -111,6 +112,7 @@ pub(crate) async fn show(
         view.max_parallel = shape.max_parallel();
         view.masked_results = it.masked_results();
         view.bundle = shape.bundle().map(|digest| digest.to_string());
+        view.datasets = datasets.map(|(files, bytes)| antfarm_api::views::OutputsView { files, bytes });
         view.archived = it.archived.is_some();
         view.held_by_backup = held_by_backup;
         view.flow = it.graph_flow();

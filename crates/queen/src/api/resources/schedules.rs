@@ -10,7 +10,7 @@ use antfarm_api::requests::{BundleQuery, NoQuery, Page};
 use antfarm_api::views::{self, ScheduleChange, ScheduleList, WarningView};
 use antfarm_api::{ScheduleFilter, view};
 use antfarm_model::document::{self, Format, ReadOptions, ScheduleFile};
-use antfarm_model::{Fault, FeatureLevel, Limits, Name, Schedule, ScheduledTime, Timing, WallTime};
+use antfarm_model::{ContentDigest, Fault, FeatureLevel, Limits, Name, Schedule, ScheduledTime, Timing, WallTime};
 use antfarm_scheduler::{Command, Refusal, Reply, ScheduleCommand, ScheduleRecord};
 use axum::Json;
 use axum::extract::Path;
@@ -70,7 +70,7 @@ pub(crate) async fn put(
     let (may_expand, _room) = (document::may_expand(&body), api.reserve_for_document(&body).await?);
     let read = move || read(&body, &options, &limits, &tools, now);
     let read = if may_expand { api.run_with_parse_permit(read).await? } else { api.shared.env.blocking(read).await };
-    let Checked { schedule, mut warnings, producer, newest_feature, requests, approvers } =
+    let Checked { schedule, mut warnings, producer, datasets, newest_feature, requests, approvers } =
         read.map_err(Problem::invalid)?;
     if let Some((level, feature)) = newest_feature {
         api.require_level(level, &feature).await?;
@@ -90,6 +90,7 @@ pub(crate) async fn put(
     {
         api.require_store(producer)?;
     }
+    api.require_listed(bundle, datasets)?;
     let command = ScheduleCommand::Define { definition: Arc::new(schedule), bundle };
     let bytes = command.size() as u64;
     let _reservation = match api.shared.capacity.admit(Demand { state_bytes: bytes, log_bytes: bytes }).await {
@@ -155,6 +156,8 @@ struct Checked {
     requests: Requests,
     /// The first node with `outputs`.
     producer: Option<Name>,
+    /// Each dataset that a node takes.
+    datasets: Vec<(Name, ContentDigest)>,
     /// Describes text in the schedule that an older leader could not parse, with the level that it needs.
     newest_feature: Option<(FeatureLevel, String)>,
     approvers: Approvers,
@@ -204,6 +207,7 @@ fn read(
         schedule,
         warnings,
         producer: first_producer(&graph),
+        datasets: graph.nodes.iter().flat_map(|node| node.datasets().iter().map(|it| (node.id.clone(), it.dataset))).collect(),
         newest_feature,
         requests: Requests::of(&graph),
         approvers: Approvers::of(&graph),

@@ -27,7 +27,7 @@ impl<'a> Pair<'a> {
         } else if !self.has_same_items() {
             Some(RetryReason::ItemsChanged)
         } else {
-            (!self.has_same_files()).then_some(RetryReason::FilesChanged)
+            (!self.has_same_files() || !self.has_same_datasets()).then_some(RetryReason::FilesChanged)
         }
     }
 
@@ -125,6 +125,12 @@ impl<'a> Pair<'a> {
             }
             [old, new] => old.is_none() && new.is_none(),
         }
+    }
+
+    /// Those of a sub-graph count only for the nodes that take them.
+    fn has_same_datasets(self) -> bool {
+        let [old, new] = self.both(Shape::options);
+        new.sub_graph().is_some() || old.datasets == new.datasets
     }
 
     fn for_each(self) -> [Option<&'a ForEach>; 2] {

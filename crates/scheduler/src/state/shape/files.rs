@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use antfarm_model::{ContentDigest, Dependency, FilePath, FilePattern, Input, NodeFiles, NodeNo, SHELL_TOOL};
+use antfarm_model::{DatasetInput, ContentDigest, Dependency, FilePath, FilePattern, Input, NodeFiles, NodeNo, SHELL_TOOL};
 
 use super::Shape;
 use super::kind::Kind;
@@ -72,6 +72,11 @@ impl Shape {
         let readers = self.successors(node).iter().take(MAX_READERS).map(|successor| successor.node);
         let mut options = readers.chain([node]).map(|node| self.options(node));
         self.has_outputs_at(node) && options.any(|options| options.near_inputs || options.launch.read_only_inputs)
+    }
+
+    /// The datasets that the submitted nodes and their sub-graphs take. O(nodes with options).
+    pub(crate) fn dataset_inputs(&self) -> impl Iterator<Item = (NodeNo, &DatasetInput)> {
+        self.root.options.iter().flat_map(|(node, options)| options.datasets.iter().map(|input| (*node, input)))
     }
 
     /// The submitted nodes that have inputs or outputs, in order.

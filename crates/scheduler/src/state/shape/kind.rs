@@ -65,7 +65,7 @@ impl Kind {
             array: node.array,
             when: node.when,
             expands: matches!(node.for_each.as_deref(), Some(ForEach::Result { .. })),
-            uses_store: node.files.is_some() || node.keeps_files(),
+            uses_store: node.files.is_some() || node.keeps_files() || !node.datasets().is_empty(),
             relative_deadline: node.relative_deadline,
             relative_not_before: node.relative_not_before,
         }

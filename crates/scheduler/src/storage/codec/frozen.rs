@@ -27,8 +27,8 @@ pub(super) trait Frozen<Live> {
 /// Declares a stored struct or enum. The order of fields and variants defines the format.
 ///
 /// A tuple variant names its value: `Failed(kind: FailureKindV1)`. If the in-memory type has grown, list the additions
-/// after `except`: patterns for an enum's variants, or names for a struct's fields. The stored type cannot express such
-/// a variant, and expresses such a field only at its default value. Fields listed after `apart` are skipped, because
+/// after `except`: patterns for an enum's variants, or names for the fields of a struct or a variant. The stored type
+/// cannot express such a variant, and expresses such a field only at its default value. Fields listed after `apart` are skipped, because
 /// another record stores them.
 macro_rules! frozen {
     (
@@ -62,7 +62,8 @@ macro_rules! frozen {
     };
     (
         enum $frozen:ident for $live:ident {
-            $($variant:ident $(($value:ident: $inner:ty))? $({ $($field:ident: $type:ty),* $(,)? })?),* $(,)?
+            $($variant:ident $(($value:ident: $inner:ty))? $({ $($field:ident: $type:ty),* $(,)? } $(except $added:ident)?)?),*
+            $(,)?
         }
         $(except $newer:pat)?
     ) => {
@@ -71,8 +72,9 @@ macro_rules! frozen {
         impl Frozen<$live> for $frozen {
             fn fits(live: &$live) -> bool {
                 match live {
-                    $($live::$variant $(($value))? $({ $($field),* })? => {
+                    $($live::$variant $(($value))? $({ $($field,)* $($added)? })? => {
                         true $(&& <$inner as Frozen<_>>::fits($value))? $($(&& <$type as Frozen<_>>::fits($field))*)?
+                            $($(&& $crate::storage::codec::frozen::is_default($added))?)?
                     })*
                     $($newer => false,)?
                 }
@@ -80,7 +82,8 @@ macro_rules! frozen {
 
             fn freeze(live: &$live) -> Self {
                 match live {
-                    $($live::$variant $(($value))? $({ $($field),* })? => {
+                    $($live::$variant $(($value))? $({ $($field,)* $($added)? })? => {
+                        $($(assert!($crate::storage::codec::frozen::is_default($added), "{live:?} needs a newer format");)?)?
                         Self::$variant $((Frozen::freeze($value)))? $({ $($field: Frozen::freeze($field)),* })?
                     })*
                     $($newer => unreachable!("{live:?} needs a newer format than {}", stringify!($frozen)),)?
@@ -90,7 +93,7 @@ macro_rules! frozen {
             fn thaw(self) -> $live {
                 match self {
                     $(Self::$variant $(($value))? $({ $($field),* })? => {
-                        $live::$variant $(($value.thaw()))? $({ $($field: $field.thaw()),* })?
+                        $live::$variant $(($value.thaw()))? $({ $($field: $field.thaw(),)* $($added: Default::default())? })?
                     })*
                 }
             }

@@ -1,5 +1,6 @@
 //! Format version 4: the commands and snapshot records that feature level 4 adds. It may change until it is released.
 
+mod dataset;
 mod forager;
 mod instance;
 mod node;
@@ -14,6 +15,7 @@ use super::v1::values::{AttemptIdV1, InstanceIdV1};
 use super::v3::CommandV3;
 use crate::command::{Command, Entry, FlowCommand, LeaseCommand, ResourceCommand, ScheduleCommand};
 use crate::storage::snapshot::{FilesRecord, FlowRecord, Record, SchedulesRecord, WorkflowRecord};
+use dataset::{DatasetV4, FilesCommandV4};
 use forager::ForagerRecordV4;
 pub(super) use instance::InstanceV4;
 use instance::ObservedV4;
@@ -33,6 +35,7 @@ stored_enum! {
         Retry(Box<RetryCommandV4>),
         Archive(Box<ArchiveCommandV4>),
         TriggerRun { id: Name, request: u64, params: ParamsV4, repeats: Option<u64> },
+        Files(Box<FilesCommandV4>),
     }
 }
 
@@ -42,6 +45,7 @@ impl Frozen<Command> for CommandV4 {
             || matches!(command, Command::Flow(flow) if FlowCommandV4::fits(flow))
             || matches!(command, Command::Lease(LeaseCommand::SetSecrets { .. }) | Command::Retry(_))
             || matches!(command, Command::Resources(it) if ResourceCommandV4::fits(it))
+            || matches!(command, Command::Files(it) if FilesCommandV4::fits(it))
             || matches!(command, Command::Archive(it) if ArchiveCommandV4::fits(it))
             || matches!(command, Command::Schedule(ScheduleCommand::TriggerRun { .. }))
     }
@@ -59,6 +63,11 @@ impl Frozen<Command> for CommandV4 {
             && ResourceCommandV4::fits(resources)
         {
             return Self::Resources(Frozen::freeze(resources));
+        }
+        if let Command::Files(files) = command
+            && FilesCommandV4::fits(files)
+        {
+            return Self::Files(Frozen::freeze(files));
         }
         if let Command::Retry(retry) = command {
             return Self::Retry(Frozen::freeze(retry));
@@ -82,6 +91,7 @@ impl Frozen<Command> for CommandV4 {
     fn thaw(self) -> Command {
         match self {
             Self::V3(older) => older.thaw(),
+            Self::Files(files) => Command::Files(files.thaw()),
             Self::Retry(retry) => Command::Retry(retry.thaw()),
             Self::Archive(archive) => Command::Archive(archive.thaw()),
             Self::TriggerRun { id, request, params, repeats } => Command::Schedule(ScheduleCommand::TriggerRun {
@@ -126,6 +136,8 @@ stored_enum! {
         Revision(Box<RevisionV4>),
         Archive(Box<ArchiveRootV4>),
         Schedule(Box<ScheduleRecordV4>),
+        Dataset { digest: [u8; 32], record: DatasetV4 },
+        Bundle { digest: [u8; 32], kept_until: u64, datasets: Vec<[u8; 32]> },
     }
 }
 
@@ -136,7 +148,8 @@ impl Frozen<Record> for RecordV4 {
             Record::Forager(forager) => ForagerRecordV4::fits(forager),
             Record::Workflow(
                 WorkflowRecord::Repeat { .. } | WorkflowRecord::Params(_) | WorkflowRecord::Revision(_),
-            ) => true,
+            )
+            | Record::Files(FilesRecord::Dataset { .. } | FilesRecord::Bundle { .. }) => true,
             Record::Workflow(WorkflowRecord::Flow(FlowRecord::Options(nodes))) => {
                 nodes.iter().all(|(_, options)| NodeOptionsV4::fits(options))
             }
@@ -164,6 +177,12 @@ impl Frozen<Record> for RecordV4 {
             Record::Workflow(WorkflowRecord::Revision(revision)) => Self::Revision(Frozen::freeze(revision)),
             Record::Files(FilesRecord::Archive(root)) => Self::Archive(Frozen::freeze(root)),
             Record::Schedules(SchedulesRecord::Schedule(record)) => Self::Schedule(Frozen::freeze(record)),
+            Record::Files(FilesRecord::Dataset { digest, record }) => {
+                Self::Dataset { digest: digest.0, record: Frozen::freeze(record) }
+            }
+            Record::Files(FilesRecord::Bundle { digest, kept_until, datasets }) => {
+                Self::Bundle { digest: digest.0, kept_until: kept_until.0, datasets: Frozen::freeze(datasets) }
+            }
             older => unreachable!("{older:?} is not a record of format version 4"),
         }
     }
@@ -176,6 +195,14 @@ impl Frozen<Record> for RecordV4 {
             Self::Revision(revision) => Record::Workflow(WorkflowRecord::Revision(revision.thaw())),
             Self::Archive(root) => Record::Files(FilesRecord::Archive(root.thaw())),
             Self::Schedule(record) => Record::Schedules(SchedulesRecord::Schedule(record.thaw())),
+            Self::Dataset { digest, record } => {
+                Record::Files(FilesRecord::Dataset { digest: digest.thaw(), record: record.thaw() })
+            }
+            Self::Bundle { digest, kept_until, datasets } => Record::Files(FilesRecord::Bundle {
+                digest: digest.thaw(),
+                kept_until: kept_until.thaw(),
+                datasets: datasets.thaw(),
+            }),
             Self::Options(nodes) => FlowRecord::Options(nodes.thaw()).into(),
             Self::Instances(instances) => Record::Instances(instances.thaw()),
             Self::Expanded { node, instances } => {

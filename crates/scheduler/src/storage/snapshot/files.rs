@@ -1,4 +1,4 @@
-//! The snapshot records of bundles, the store's identity, the archive, backups and foragers' uploads.
+//! The snapshot records of bundles, datasets, the store's identity, the archive, backups and foragers' uploads.
 
 use std::sync::Arc;
 
@@ -6,7 +6,7 @@ use antfarm_model::{ContentDigest, Elapsed, Fence, ForagerNo, Namespace, StoreMa
 
 use super::graph::RECORD_BYTES;
 use crate::levels::Rule;
-use crate::state::{ArchiveRoot, Backups, BundleRecord, Core, ForagerFiles, StoredBundle, TokenChange};
+use crate::state::{ArchiveRoot, Dataset, Backups, BundleRecord, Core, ForagerFiles, StoredBundle, TokenChange};
 
 /// A snapshot record about files. These records come after those of the foragers.
 #[derive(Debug)]
@@ -22,6 +22,11 @@ pub(crate) enum FilesRecord {
     Bundle {
         digest: ContentDigest,
         kept_until: Elapsed,
+        datasets: Vec<ContentDigest>,
+    },
+    Dataset {
+        digest: ContentDigest,
+        record: Dataset,
     },
     /// The next bytes of a bundle's archive.
     BundlePart {
@@ -45,7 +50,8 @@ impl FilesRecord {
         let store = (marker.is_some() || !inherited.is_empty()).then_some(Self::Store { marker, inherited });
         let foragers =
             core.foragers.values().filter_map(|it| Some(Self::Forager { forager: it.no, files: it.files.clone()? }));
-        let bundles = core.files.bundles.iter().map(|(&digest, it)| Self::Bundle { digest, kept_until: it.kept_until });
+        let bundles = core.files.bundles.iter().map(|(&digest, it)| Self::Bundle { digest, kept_until: it.kept_until, datasets: it.datasets.to_vec() });
+        let datasets = core.files.datasets.iter().map(|(&digest, &record)| Self::Dataset { digest, record });
         let backups = (core.files.backups != Backups::default()).then(|| core.files.backups.clone());
         let archive = &core.files.archive;
         let root = (archive.root != ArchiveRoot::default()).then(|| Self::Archive(Box::new(archive.root)));
@@ -53,6 +59,7 @@ impl FilesRecord {
         store
             .into_iter()
             .chain(foragers)
+            .chain(datasets)
             .chain(bundles)
             .chain(root)
             .chain(changes)
@@ -74,8 +81,16 @@ impl FilesRecord {
             Self::Forager { forager, files } => {
                 Arc::make_mut(core.foragers.get_mut(&forager)?).change_files(|loaded| *loaded = *files);
             }
-            Self::Bundle { digest, kept_until } => {
-                let record = BundleRecord { archive: StoredBundle::default(), kept_until, users: 0 };
+            Self::Dataset { digest, record } => {
+                (core.follows(Rule::Datasets) && record.number < core.next_graph).then_some(())?;
+                core.files.datasets.insert(digest, Dataset { users: 0, ..record });
+            }
+            Self::Bundle { digest, kept_until, datasets } => {
+                datasets.is_sorted().then_some(())?;
+                for listed in &datasets {
+                    core.files.datasets.get_mut(listed)?.users += 1;
+                }
+                let record = BundleRecord { archive: StoredBundle::default(), datasets: datasets.into(), kept_until, users: 0 };
                 core.files.bundles.insert(digest, record);
             }
             Self::Archive(root) => core.files.archive.root = *root,

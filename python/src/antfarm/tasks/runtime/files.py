@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import Any
 
 from ..errors import GraphError, UnsupportedValue
-from ..values import FILE, INPUTS, MAX_INLINE_BYTES, OUTPUTS, PICKLE, TAG, Encoder, check_text
+from ..values import DATASET, FILE, INPUTS, MAX_INLINE_BYTES, OUTPUTS, PICKLE, TAG, Encoder, check_text
 from .attempt import current_attempt
 from .output import warn
 
@@ -74,6 +74,12 @@ class AttemptFiles(Encoder):
         ]
 
     def find(self, file: dict[str, Any]) -> Path:
+        if "node" not in file and file["id"].startswith(DATASET):
+            target = Path(self.directory, file["id"], file["name"])
+            if not target.exists():
+                raise GraphError(f"the large argument {file['name']!r} was not sent with this graph")
+            self.local_copies[target] = status_of(target)
+            return target
         if "node" not in file:
             # The bundle outlives the attempt, so the task gets a copy that it may change.
             target = Path(self.directory, INPUTS, file["id"], file["name"])

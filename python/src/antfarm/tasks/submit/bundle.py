@@ -3,7 +3,7 @@
 _start.py, manifest.json    start a worker
 antfarm/, cloudpickle/      the part of this package that workers need, and its one dependency there
 src/                        the user's modules, and the graph's `files`
-data/ID/NAME                Path arguments, and pickled arguments and functions
+data/ID/NAME                Path arguments, and pickled arguments and functions, unless they are datasets
 install/                    the dependencies
 """
 
@@ -21,10 +21,12 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 from ..build.contents import Contents, Entry, read_tree
+from ..build.large import Content
 from ..build.scope import Call
 from ..errors import GraphError, UnsupportedValue, warn_caller
 from ..names import main_name
 from . import dependencies, package_data
+from .datasets import unchanged
 from .environment import Env, settings_for_workers
 from .module_state import ModuleState
 from .sources import Sources
@@ -112,15 +114,16 @@ class Bundle:
         for path in matches:
             self.files.update(read_tree(path, ("src" / path.relative_to(root)).as_posix()))
 
-    def archive(self, directory: str) -> bytes:
-        buffer = io.BytesIO()
-        with tarfile.open(fileobj=buffer, mode="w", format=tarfile.GNU_FORMAT, encoding="utf-8") as archive:
-            for name, (content, is_executable) in sorted(self.files.items()):
-                header = tarfile.TarInfo(f"{directory}/{name}")
-                header.type = tarfile.DIRTYPE if content is None else tarfile.REGTYPE
-                header.size, header.mode = len(content or b""), 0o755 if is_executable else 0o644
-                archive.addfile(header, io.BytesIO(content or b""))
-        return buffer.getvalue()
+
+def archive(files: Mapping[str, Entry]) -> bytes:
+    buffer = io.BytesIO()
+    with tarfile.open(fileobj=buffer, mode="w", format=tarfile.GNU_FORMAT, encoding="utf-8") as opened:
+        for name, entry in sorted(files.items()):
+            header, content = tarfile.TarInfo(name), b"".join(entry.chunks())
+            header.type = tarfile.DIRTYPE if entry.content is None else tarfile.REGTYPE
+            header.size, header.mode = len(content), 0o755 if entry.is_executable else 0o644
+            opened.addfile(header, io.BytesIO(content))
+    return buffer.getvalue()
 
 
 def describe_calls(calls: Mapping[str, Call], contents: Contents) -> dict[str, Any]:
@@ -129,6 +132,7 @@ def describe_calls(calls: Mapping[str, Call], contents: Contents) -> dict[str, A
     hints: dict[int, int | None] = {}
 
     def index_of(pickle: dict[str, Any]) -> int:
+        contents.arguments.pop(pickle.get("@file", {}).get("id"), None)  # A worker loads it from the bundle.
         return pickles.setdefault(json.dumps(pickle), len(pickles))
 
     def index_of_hint(hint: Any) -> int | None:
@@ -169,7 +173,10 @@ def write_files(files: Mapping[str, Entry], root: Path) -> None:
     for name, (content, is_executable) in files.items():
         path = root / name
         (path if content is None else path.parent).mkdir(parents=True, exist_ok=True)
-        if content is not None:
+        if isinstance(content, Content):
+            with unchanged(f"the argument {path.name!r}"), path.open("wb") as file:
+                file.writelines(content.verified_chunks())
+        elif content is not None:
             path.write_bytes(content)
         if is_executable:
             path.chmod(path.stat().st_mode | 0o100)

@@ -12,7 +12,6 @@ import warnings
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
-from functools import cached_property
 from pathlib import Path
 from typing import Any, cast
 
@@ -25,7 +24,8 @@ from ..build.task import BUNDLE_DIRECTORY, COMMAND, is_declared_idempotent
 from ..errors import GraphError, GraphWarning
 from ..names import find_local
 from ..values import FILE, TAG
-from .bundle import Bundle, Needs, write_files
+from . import datasets
+from .bundle import Bundle, Needs, archive, write_files
 from .in_process import for_this_process
 from .run import Run
 from .yaml import to_yaml
@@ -33,6 +33,9 @@ from .yaml import to_yaml
 INSTALL_LABEL = {"antfarm.install": "true"}
 # No cluster's limits refuse a node that is smaller than this.
 LARGE_BYTES = 16 << 10
+# Up to this size, a bundle is sent without asking for the cluster's limit.
+SMALL_BUNDLE_BYTES = 1 << 20
+DEFAULT_BUNDLE_BYTES = 16 << 20
 
 
 class Submission:
@@ -49,10 +52,27 @@ class Submission:
         self.is_local = needs.relay is not None
         secret_names = secrets_in(header | {"nodes": scope.nodes})
         self.bundle = Bundle(self.contents, scope.calls, needs, made_idempotent, secret_names)
+        # Whether to show the progress of sending, what was sent, and the names of the arguments that became datasets.
+        self.progress: bool | None = None
+        self.archive: bytes | None = None
+        self.names: dict[str, str] = {}
 
-    @cached_property
-    def archive(self) -> bytes:
-        return self.bundle.archive(BUNDLE_DIRECTORY)
+    def send_data(self, client: Client) -> bytes:
+        """Sends the arguments that do not fit the cluster's bundles, once, and returns the archive of the rest."""
+        if self.archive is None:
+            files, arguments, large = self.bundle.files, self.contents.arguments, list[datasets.Large]()
+            if datasets.archive_bytes(files, BUNDLE_DIRECTORY) > SMALL_BUNDLE_BYTES and arguments:
+                limit = client.request("GET", "/v1/store")["bundle_limit_bytes"]
+                files, large = datasets.split(files, arguments, BUNDLE_DIRECTORY, limit)
+            files = {f"{BUNDLE_DIRECTORY}/{name}": entry for name, entry in files.items()}
+            if large:
+                digests = datasets.send(large, client, self.progress)
+                files[datasets.LIST_FILE] = Entry("".join(f"{it}\n" for it in sorted(digests.values())).encode())
+                self.names = {one.id: one.name(digests[one.id]) for one in large}
+            for one in large:  # A sub-graph's result can name them.
+                self.contents.files |= {f"data/{self.names[one.id]}/{name}": it for name, it in one.entries.items()}
+            self.archive = archive(files)
+        return self.archive
 
     def new_run(self, id: str | None, client: Client) -> Run:
         unique = f"{self.name:.103}-{time.strftime('%Y%m%d-%H%M%S', time.gmtime())}-{secrets.token_hex(4)}"
@@ -69,9 +89,10 @@ class Submission:
                 check_param(name, self.params[name], self.header["params"])
 
     def submit(self, run: Run) -> None:
+        files = self.send_data(run.client)
         try:
             with self.explaining_size():
-                graph = run.client.submit(self.document(run.id), files=self.archive)
+                graph = run.client.submit(self.document(run.id), files=files)
         except ConflictError as error:
             if error.kind != "conflict" or not can_continue(run):
                 raise
@@ -98,11 +119,12 @@ class Submission:
     def revise(
         self, client: Client, earlier: views.Graph, options: ResumeOptions, *, dry_run: bool
     ) -> views.RetriedGraph:
+        files = self.send_data(client)
         with self.explaining_size(), naming_keywords():
             return client.revise(
                 earlier["id"],
                 self.document(earlier["id"]),
-                files=self.archive,
+                files=files,
                 from_nodes=options.get("rerun", ()),
                 dry_run=dry_run,
                 whole_plan=dry_run,
@@ -117,9 +139,10 @@ class Submission:
         return self.graph() | {"id": id} | ({"x-antfarm-params": given} if given else {})
 
     def schedule(self, timing: dict[str, Any], client: Client | None) -> views.AppliedSchedule:
-        document, files = timing | {"graph": self.graph()}, self.archive
+        client = client or Client()
+        files = self.send_data(client)
         with self.explaining_size():
-            applied = (client or Client()).apply_schedule(self.name, document, files=files)
+            applied = client.apply_schedule(self.name, timing | {"graph": self.graph()}, files=files)
         warn(applied.get("warnings", []))
         return applied
 
@@ -133,6 +156,10 @@ class Submission:
             shutil.rmtree(directory)
         # Otherwise `antfarm submit` would leave out what the surrounding repository ignores.
         write_files(self.bundle.files | {".gitignore": Entry(b"!*\n")}, directory)
+        # `antfarm submit` sends the paths in these names as datasets, and leaves them out of the bundle.
+        _, large = datasets.split(self.bundle.files, self.contents.arguments, directory.name, DEFAULT_BUNDLE_BYTES)
+        for one in large:
+            self.names[one.id] = one.name(f"./{directory.name}/data/{one.id}/{min(one.entries)}")
         graph = self.graph(directory.name)
         path.write_text(to_yaml({"id": self.name, **timing, "graph": graph} if timing else graph), encoding="utf-8")
 
@@ -146,7 +173,7 @@ class Submission:
                 if self.bundle.installs:
                     node["requires"] = node.get("requires", {}) | INSTALL_LABEL
         params = {"params": self.header["params"] | self.params} if self.params else {}
-        graph = self.header | params | {"files": [directory], "nodes": nodes}
+        graph = datasets.renamed(self.header | params | {"files": [directory], "nodes": nodes}, self.names)
         return for_this_process(graph) if self.is_local else graph
 
     @contextmanager

@@ -62,7 +62,7 @@ impl Group {
 fn files_of(node: &NodeDefinition) -> (bool, bool) {
     let files = node.files.as_deref();
     (
-        files.is_some_and(|it| !it.inputs.is_empty()),
+        !node.datasets().is_empty() || files.is_some_and(|it| !it.inputs.is_empty()),
         node.keeps_files() || files.is_some_and(|it| !it.outputs.is_empty()),
     )
 }

@@ -122,7 +122,7 @@ struct Survey {
 
 impl Api {
     /// Like `own_store`, after a linearizable read and a check that the store is the cluster's.
-    pub(super) async fn verified_store(&self) -> Result<(&Store, Namespace), Problem> {
+    pub(crate) async fn verified_store(&self) -> Result<(&Store, Namespace), Problem> {
         // The route's own check is skipped for a stale read.
         self.shared.replica.read_index().await.map_err(|_| Problem::no_leader())?;
         let (store, own) = self.own_store().await?;
@@ -151,7 +151,7 @@ impl Api {
         let pinned = self.pinned_by_stored_backups(namespace).await?;
         let is_kept = |graph: &GraphNo| {
             pinned.contains(graph)
-                || self.shared.replica.read(|state| state.graph(*graph).is_some() || state.backups().pins(*graph))
+                || self.shared.replica.read(|state| state.graph(*graph).is_some() || state.is_dataset(*graph) || state.backups().pins(*graph))
         };
         let (kept_graphs, unused): (Vec<_>, _) = store.graphs(namespace).await?.into_iter().partition(is_kept);
         let mut kept = store.backup_usage(namespace).await?;

@@ -1,6 +1,6 @@
 //! Checks that the cluster can run a graph with files, before the graph or its schedule is proposed.
 
-use antfarm_model::{FeatureLevel, GraphDefinition, Name};
+use antfarm_model::{ContentDigest, FeatureLevel, GraphDefinition, Name};
 use antfarm_scheduler::{Refusal, Rule, State};
 
 use crate::api::Api;
@@ -46,7 +46,18 @@ impl Api {
         }
     }
 
-    pub(super) fn no_store(&self, need: &str) -> Problem {
+    /// Fails if a schedule's node takes a dataset that the bundle does not list. For a graph, `apply` checks that.
+    pub(crate) fn require_listed(&self, bundle: Option<ContentDigest>, taken: Vec<(Name, ContentDigest)>) -> Result<(), Problem> {
+        self.shared.replica.read(|state| {
+            if bundle.is_some_and(|digest| state.bundle(&digest).is_none()) {
+                return Ok(()); // the command is refused, and the client then sends the bundle again
+            }
+            let unlisted = taken.into_iter().find(|(_, digest)| state.datasets_of(bundle).binary_search(digest).is_err());
+            unlisted.map_or(Ok(()), |(node, _)| Err(Refusal::UnlistedDataset(node.as_str().into()).into()))
+        })
+    }
+
+    pub(crate) fn no_store(&self, need: &str) -> Problem {
         let member = self.shared.config.id;
         Problem::new(
             Kind::NoStore,

@@ -4,7 +4,9 @@
 /// the format, and each names the command that it stands for. `CommandV3` freezes those.
 macro_rules! command_group {
     (
-        enum $frozen:ident for $wrapper:ident($live:ident) { $($variant:ident { $($field:ident: $type:ty),* },)* }
+        enum $frozen:ident for $wrapper:ident($live:ident) {
+            $($variant:ident { $($field:ident: $type:ty),* } $(except $added:ident)?,)*
+        }
         moved { $($moved:ident $(($value:ident: $inner:ty))? $({ $($name:ident: $of:ty),* })? => $command:expr,)* }
         $(except $newer:pat)?
     ) => {
@@ -15,14 +17,19 @@ macro_rules! command_group {
         impl $frozen {
             pub(super) fn fits(live: &$live) -> bool {
                 match live {
-                    $($live::$variant { $($field),* } => $(<$type as Frozen<_>>::fits($field))&&*,)*
+                    $($live::$variant { $($field,)* $($added)? } => {
+                        $($crate::storage::codec::frozen::is_default($added) &&)? $(<$type as Frozen<_>>::fits($field))&&*
+                    })*
                     $($newer => false,)?
                 }
             }
 
             pub(super) fn freeze(live: &$live) -> Self {
                 match live {
-                    $($live::$variant { $($field),* } => Self::$variant { $($field: Frozen::freeze($field)),* },)*
+                    $($live::$variant { $($field,)* $($added)? } => {
+                        $(assert!($crate::storage::codec::frozen::is_default($added), "{live:?} needs a newer format");)?
+                        Self::$variant { $($field: Frozen::freeze($field)),* }
+                    })*
                     $($newer => unreachable!("{live:?} needs a newer format than {}", stringify!($frozen)),)?
                 }
             }
@@ -30,7 +37,7 @@ macro_rules! command_group {
             pub(super) fn thaw(self) -> Command {
                 match self {
                     $(Self::$variant { $($field),* } => {
-                        Command::$wrapper(Box::new($live::$variant { $($field: $field.thaw()),* }))
+                        Command::$wrapper(Box::new($live::$variant { $($field: $field.thaw(),)* $($added: Default::default())? }))
                     })*
                     $(Self::$moved $(($value))? $({ $($name),* })? => $command,)*
                 }

@@ -24,7 +24,7 @@ unwrapped!([u64; 2]: Namespace);
 command_group! {
     enum FilesCommandV3 for Files(FilesCommand) {
         UploadBundle { upload: u64, part: u32, bytes: Bytes },
-        PutBundle { digest: [u8; 32], source: GraphSourceV1 },
+        PutBundle { digest: [u8; 32], source: GraphSourceV1 } except datasets,
         KeepBundle { digest: [u8; 32] },
         SetStore { marker: StoreMarkerV3, replaces: Option<StoreMarkerV3> },
         ForagerStore { forager: u32, incarnation: u64, marker: Option<StoreMarkerV3> },
@@ -36,6 +36,7 @@ command_group! {
         ForgetBackups { before: u64 } => Command::Backup(BackupCommand::Forget { before: before.thaw() }),
         Archive(command: ArchiveCommandV3) => Command::Archive(Box::new(command.thaw())),
     }
+    except FilesCommand::KeepDataset { .. } | FilesCommand::CompleteDataset { .. }
 }
 
 impl FilesCommandV3 {
@@ -52,12 +53,13 @@ frozen! {
     enum FilesRecordV3 for FilesRecord {
         Store { marker: Option<StoreMarkerV3>, inherited: Vec<(u64, [u64; 2])> },
         Forager { forager: u32, files: Box<ForagerFilesV3> },
-        Bundle { digest: [u8; 32], kept_until: u64 },
+        Bundle { digest: [u8; 32], kept_until: u64 } except datasets,
         BundlePart { digest: [u8; 32], bytes: Bytes },
         Backups { backups: BackupsV3 },
         Archive(root: Box<ArchiveRootV3>),
         PendingChange { number: u64, change: TokenChangeV3 },
     }
+    except FilesRecord::Dataset { .. }
 }
 
 frozen! {

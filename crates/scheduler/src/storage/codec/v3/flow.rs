@@ -50,7 +50,7 @@ frozen! {
         resources: Option<Box<super::resources::ResourcesV3>>,
         run: RunOptionsV3,
     }
-    except launch, any_succeeded, near_inputs
+    except launch, any_succeeded, near_inputs, datasets
 }
 
 frozen! {

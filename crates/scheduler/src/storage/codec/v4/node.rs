@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use antfarm_model::{Action, LaunchOptions, Name, NodeOptions, SecretNames, SubGraph};
 
+use super::dataset::DatasetInputV4;
 use crate::storage::codec::frozen::{Frozen, frozen};
 use crate::storage::codec::v1::values::BackoffV1;
 use crate::storage::codec::v3::flow::{ApprovalV3, NodeConditionV3, RunOptionsV3};
@@ -22,6 +23,7 @@ frozen! {
         run: RunOptionsV3,
         launch: LaunchOptionsV4,
         near_inputs: bool,
+        datasets: Vec<DatasetInputV4>,
     }
 }
 

@@ -8,13 +8,13 @@
 mod address;
 mod answer;
 mod archive;
-mod datasets;
 mod backup;
 mod batches;
 mod bundles;
 mod client;
 mod compat;
 mod connect;
+mod datasets;
 mod diagnostics;
 mod drills;
 mod error;

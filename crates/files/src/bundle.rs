@@ -1,7 +1,7 @@
 //! A graph's `files` as one canonical archive.
 
-mod datasets;
 mod canonical;
+mod datasets;
 mod pack;
 mod read;
 mod stream;

@@ -3,8 +3,8 @@
 use sha2::{Digest, Sha256};
 
 use crate::{
-    Action, Approval, DatasetInput, Dependency, FilePath, ForEach, GraphDefinition, Input, NodeDefinition, NodeFiles, NodeOptions,
-    OnCancel, OnDeadline, OnFailure, Placeholder, SubGraph, Variable,
+    Action, Approval, DatasetInput, Dependency, FilePath, ForEach, GraphDefinition, Input, NodeDefinition, NodeFiles,
+    NodeOptions, OnCancel, OnDeadline, OnFailure, Placeholder, SubGraph, Variable,
 };
 
 impl GraphDefinition {

@@ -47,7 +47,9 @@ pub use compat::{graph, graph_from_tree, graph_with, graph_with_id, parse_ndjson
 pub use errors::MAX_FAULTS;
 #[doc(hidden)]
 pub use given_params::{GIVEN_PARAMS_KEY, keep_params};
-pub use graph::{MAX_RETRIES, declared_files, expand, read_child, read_graph, read_graph_with_warnings, replace_local_paths};
+pub use graph::{
+    MAX_RETRIES, declared_files, expand, read_child, read_graph, read_graph_with_warnings, replace_local_paths,
+};
 #[doc(hidden)]
 pub use graph::{arguments_as_written, command_as_written};
 pub use includes::{Includes, ReadFile};

@@ -12,7 +12,7 @@ use std::str::FromStr;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use crate::{Dependency, Fence, GraphNo, NodeNo};
-pub use dataset::{DATASETS_FILE, DatasetInput, DEFAULT_DATASET_BYTES, MAX_DATASETS};
+pub use dataset::{DATASETS_FILE, DEFAULT_DATASET_BYTES, DatasetInput, MAX_DATASETS};
 pub use digest::{ContentDigest, InvalidDigest};
 pub use path::{FilePath, FilePattern, InvalidPath};
 

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use crate::{
-    DatasetInput, Backoff, CostClass, Dependency, EffectClass, ForEach, GraphDefinition, LaunchOptions, Name, NodeDefinition, NodeNo,
-    Resources, SecretNames,
+    Backoff, CostClass, DatasetInput, Dependency, EffectClass, ForEach, GraphDefinition, LaunchOptions, Name,
+    NodeDefinition, NodeNo, Resources, SecretNames,
 };
 
 /// What `graph cancel` does unless the request chooses.

@@ -75,7 +75,10 @@ impl GraphDefinition {
     /// Whether any node has inputs or outputs, so that the graph needs an object store. A bundle needs none.
     pub fn uses_store(&self) -> bool {
         self.nodes.iter().any(|node| {
-            node.files.is_some() || node.keeps_files() || !node.datasets().is_empty() || node.sub_graph().is_some_and(|graph| graph.uses_store)
+            node.files.is_some()
+                || node.keeps_files()
+                || !node.datasets().is_empty()
+                || node.sub_graph().is_some_and(|graph| graph.uses_store)
         })
     }
 }

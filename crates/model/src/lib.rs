@@ -56,12 +56,12 @@ pub use drill_id::{DrillId, InvalidDrillId};
 pub use duration::InvalidSpan;
 pub use fault::Fault;
 pub use feature_level::FeatureLevel;
-#[doc(hidden)]
-pub use files::{DATASETS_FILE, DatasetInput, DEFAULT_DATASET_BYTES, MAX_DATASETS};
 pub use files::{
     ContentDigest, DEFAULT_BUNDLE_BYTES, FilePath, FilePattern, Input, InvalidDigest, InvalidNamespace, InvalidPath,
     MAX_BUNDLE_BYTES, MAX_FILE_PATTERNS, MAX_INPUTS, Namespace, NodeFiles, ObjectKey, Outputs, StoreMarker,
 };
+#[doc(hidden)]
+pub use files::{DATASETS_FILE, DEFAULT_DATASET_BYTES, DatasetInput, MAX_DATASETS};
 #[doc(hidden)]
 pub use flow::{Action, Approval, NodeCondition, NodeOptions, OnCancel, RunOptions, SubGraph};
 pub use graph::{Args, Dependency, GivenParams, GraphDefinition, NodeDefinition, OnDeadline, OnFailure, Reference};

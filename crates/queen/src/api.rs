@@ -17,7 +17,7 @@ use self::http::problem::Problem;
 use self::http::{authenticate, authorize, download, forward, locks, once};
 use self::resources::cluster::{backup, digest};
 use self::resources::nodes::{files::listings::Listings, logs};
-use self::resources::{archive, datasets, bundles, store::prune};
+use self::resources::{archive, bundles, datasets, store::prune};
 use crate::capacity::Buffer;
 use crate::shared::Shared;
 

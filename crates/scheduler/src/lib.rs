@@ -80,10 +80,10 @@ pub use levels::{Capability, Rule};
 pub use machine::{Pending, Subjects};
 #[doc(hidden)]
 pub use state::{
-    ApprovalAnswer, ArchiveRoot, Dataset, BackupRecord, Backups, Child, ConditionState, DrillHistory, DrillResult, DrillRun,
-    ForagerCapacity, Observed, OutputsHorizon, PlacedInput, Predecessor, Request, RequestAnswer, RequestCounts,
-    RequestError, RequestId, Reservation, RestorePause, RetryReason, Revision, Stage, StoredBundle, TokenChange, Tool,
-    UsageTotals,
+    ApprovalAnswer, ArchiveRoot, BackupRecord, Backups, Child, ConditionState, Dataset, DrillHistory, DrillResult,
+    DrillRun, ForagerCapacity, Observed, OutputsHorizon, PlacedInput, Predecessor, Request, RequestAnswer,
+    RequestCounts, RequestError, RequestId, Reservation, RestorePause, RetryReason, Revision, Stage, StoredBundle,
+    TokenChange, Tool, UsageTotals,
 };
 #[doc(hidden)]
 pub use storage::Loader;

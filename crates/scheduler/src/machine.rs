@@ -2,8 +2,8 @@
 
 mod access;
 mod archive;
-mod datasets;
 mod blockers;
+mod datasets;
 mod drill;
 mod files;
 mod foragers;

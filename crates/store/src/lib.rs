@@ -4,11 +4,11 @@
 //! crate is internal to Antfarm, and its items may change at any time.
 
 mod archive;
-mod dataset;
 mod backend;
 mod backups;
 mod cache;
 mod config;
+mod dataset;
 mod download;
 mod error;
 #[cfg(test)]
@@ -29,8 +29,6 @@ mod transfer;
 mod upload;
 
 pub use archive::{Archive, ArchiveError, ArchivedGraph, ArchivedLog, Batch, Cursor, Entry, Extent, Inheritance, Page};
-#[doc(hidden)]
-pub use dataset::{Blocks, LocalFiles};
 pub use backend::{
     Backend, BackendError, Children, InjectedBackend, MemoryBackend, MemoryObjects, directory_requests,
     is_credential_variable,
@@ -42,6 +40,8 @@ pub use backups::{BackupId, BackupReceipt, ListedBackup, Receipt};
 pub use cache::{Access, Returned};
 pub use cache::{Cache, Space};
 pub use config::{ConfigError, StoreConfig};
+#[doc(hidden)]
+pub use dataset::{Blocks, LocalFiles};
 pub use download::{DownloadError, Source};
 pub use error::{ReadError, StoreError};
 pub use heartbeat::Heartbeat;

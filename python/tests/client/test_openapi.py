@@ -26,6 +26,7 @@ ARGUMENTS = {
     "documents": [{"id": "a", "nodes": {}}],
     "params": {"NAME": 1},
     "files": {"a": b""},
+    "source": ".",
     "manifest": {"name": "a", "cost_class": "io"},
     "digest": DIGEST,
     "progress": None,
@@ -39,6 +40,7 @@ RESPONSE = {name: [name] for name in LISTS} | {"digest": DIGEST, "finished_at": 
 ENDED = [ok({"state": "failed"}), ok({"attempts": [{"fence": 1}]})]
 FILES = ok({"files": [{"path": path, "kind": "file", "mode": 0o644, "bytes": 0} for path in "ab"]})
 SCRIPTS = {
+    "put_dataset": [ok({"limit_bytes": 1}), ok({"missing": []})],
     "events": [ok(b'id: 2\ndata: {"index": 2}\n\n')],
     "follow_log": [*ENDED, ok({"omitted_bytes": 0, "text": "a"})],
     "download": [FILES, ok(_bundles.pack({"a": b"", "b": b""})), FILES],

@@ -35,7 +35,8 @@ pub(super) struct Builder<'a> {
 impl<'a> Builder<'a> {
     pub(super) fn new(operation: Operation, components: &'a mut Components) -> Self {
         let parameters = operation.path().split(['{', '}']).skip(1).step_by(2).map(|name| {
-            let is_number = matches!(name, "fence" | "number") || matches!(operation, Operation::RemoveMember | Operation::MoveMember);
+            let is_number = matches!(name, "fence" | "number")
+                || matches!(operation, Operation::RemoveMember | Operation::MoveMember);
             let schema = if is_number { u64::schema() } else { String::schema() };
             json!({"name": name, "in": "path", "required": true, "schema": schema})
         });

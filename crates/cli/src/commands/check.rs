@@ -184,7 +184,10 @@ fn check_schedule(
     };
     let calendar = antfarm_calendar::Calendar::of(&schedule).expect("the schedule was checked");
     let times: Vec<_> = calendar.times_after(now).take(5).collect();
-    let bundle = source.selection(&schedule)?.map(|selection| source.pack(&selection, SizeLimits::HIGHEST, console)).transpose()?;
+    let bundle = source
+        .selection(&schedule)?
+        .map(|selection| source.pack(&selection, SizeLimits::HIGHEST, console))
+        .transpose()?;
     let mut valid_graph =
         ValidGraph::of(&graph, file.graph_warnings(), bundle, times.first().map_or(now, |time| time.at));
     let about_timing = antfarm_calendar::warnings(&schedule.timing, &schedule.timezone, now);
@@ -258,8 +261,15 @@ mod tests {
     fn validation_errors_and_unknown_tools_are_reported_together() {
         let text = "id: a\nnodes:\n  x: {tool: nop, after: [y]}\n  z: {tool: noop}\n";
         let known: BTreeSet<String> = ["echo".to_owned(), "noop".to_owned()].into();
-        let errors = check(Path::new("-"), text.as_bytes(), &ReadOptions::default(), Some(&known), WallTime(0), &Console::new(false, true))
-            .expect_err("faults");
+        let errors = check(
+            Path::new("-"),
+            text.as_bytes(),
+            &ReadOptions::default(),
+            Some(&known),
+            WallTime(0),
+            &Console::new(false, true),
+        )
+        .expect_err("faults");
         let (_, lines) = invalid("g.yaml", &errors);
         let expected = expect![[r#"
             g.yaml:3:13: nodes.x.tool: no tool is named "nop"; known tools: echo, noop; did you mean "noop"?
@@ -267,15 +277,24 @@ mod tests {
         "#]];
         expected.assert_eq(&lines);
         assert!(
-            check(Path::new("-"), b"id: a\nnodes: {x: {tool: nop}}", &ReadOptions::default(), None, WallTime(0), &Console::new(false, true))
-                .is_ok()
+            check(
+                Path::new("-"),
+                b"id: a\nnodes: {x: {tool: nop}}",
+                &ReadOptions::default(),
+                None,
+                WallTime(0),
+                &Console::new(false, true)
+            )
+            .is_ok()
         );
     }
 
     #[test]
     fn a_missing_file_is_reported_with_the_graphs_other_errors() {
         let text = b"id: a\nfiles: [absent.py]\nnodes: {x: {tool: noop, after: [y]}}";
-        let errors = check(Path::new("-"), text, &ReadOptions::default(), None, WallTime(0), &Console::new(false, true)).expect_err("two errors");
+        let errors =
+            check(Path::new("-"), text, &ReadOptions::default(), None, WallTime(0), &Console::new(false, true))
+                .expect_err("two errors");
         let found: Vec<_> = errors.iter().map(|error| (&*error.path, error.position)).collect();
         assert_eq!(found, [("files", Some((2, 8))), ("nodes.x.after[0]", Some((3, 33)))]);
         assert!(errors[0].message.contains("absent.py"), "{errors:?}");
@@ -285,6 +304,16 @@ mod tests {
     fn check_counts_each_array_element_as_an_instance() {
         let text = r#"{"id": "a", "nodes": [{"id": "x", "tool": "noop", "array": {"count": 7}}, {"id": "y", "tool": "noop"}]}"#;
         let valid_graph = ValidGraph { nodes: 2, instances: 8, warnings: Vec::new(), bundle: None };
-        assert_eq!(check(Path::new("-"), text.as_bytes(), &ReadOptions::default(), None, WallTime(0), &Console::new(false, true)), Ok(valid_graph));
+        assert_eq!(
+            check(
+                Path::new("-"),
+                text.as_bytes(),
+                &ReadOptions::default(),
+                None,
+                WallTime(0),
+                &Console::new(false, true)
+            ),
+            Ok(valid_graph)
+        );
     }
 }

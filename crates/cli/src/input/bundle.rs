@@ -7,7 +7,10 @@ use std::path::{Path, PathBuf};
 use antfarm_client::Client;
 use antfarm_files::Bundle;
 use antfarm_model::document::{self, ReadOptions, Tree, Value};
-use antfarm_model::{DEFAULT_BUNDLE_BYTES, DEFAULT_DATASET_BYTES, ContentDigest, Fault, FilePath, FilePattern, GraphDefinition, Limits, MAX_BUNDLE_BYTES};
+use antfarm_model::{
+    ContentDigest, DEFAULT_BUNDLE_BYTES, DEFAULT_DATASET_BYTES, Fault, FilePath, FilePattern, GraphDefinition, Limits,
+    MAX_BUNDLE_BYTES,
+};
 use anyhow::Context as _;
 use bytes::Bytes;
 use serde::Serialize;
@@ -65,7 +68,11 @@ pub(crate) struct Packed {
 impl Selection {
     /// The selection beside the graph's file, or `None` if there is no pattern and no local input.
     pub(crate) fn new(graph_file: &Path, patterns: Vec<FilePattern>, local: LocalPaths) -> Option<Self> {
-        (!patterns.is_empty() || !local.is_empty()).then(|| Self { root: directory_of(graph_file).to_owned(), patterns, local })
+        (!patterns.is_empty() || !local.is_empty()).then(|| Self {
+            root: directory_of(graph_file).to_owned(),
+            patterns,
+            local,
+        })
     }
 
     /// Reads the selection from a graph's text and its expanded tree, which stays unchanged.
@@ -76,7 +83,8 @@ impl Selection {
         options: &ReadOptions,
     ) -> Result<Option<Self>, Vec<Fault>> {
         // This spares most graphs another parse.
-        let has_files = matches!(&tree.value, Value::Map(entries) if entries.iter().any(|(key, _)| key.text == "files"));
+        let has_files =
+            matches!(&tree.value, Value::Map(entries) if entries.iter().any(|(key, _)| key.text == "files"));
         let patterns = if has_files { document::declared_files(text, limits, options)? } else { Vec::new() };
         Ok(Self::new(graph_file, patterns, LocalPaths::of(tree)))
     }
@@ -99,16 +107,17 @@ impl Selection {
         })?;
         let sent: Vec<FilePath> = datasets.iter().filter_map(|it| FilePath::new(&it.path).ok()).collect();
         let digests = datasets.iter().map(|it| it.digest).collect();
-        let bundle = Bundle::pack_with(&self.root, &self.patterns, limits.bundle, &sent, &digests).map_err(|error| {
-            let advice = if error.is_too_large() && limits.bundle >= MAX_BUNDLE_BYTES {
-                format!("; {LARGE_DATA}")
-            } else if error.is_too_large() {
-                format!("; {LARGE_DATA}, or raise `limits.bundle_bytes` on the queens")
-            } else {
-                format!(" (in {})", std::path::absolute(&self.root).as_ref().unwrap_or(&self.root).display())
-            };
-            Fault { path: "files".to_owned(), position: None, message: escape::line(&format!("{error}{advice}")) }
-        })?;
+        let bundle =
+            Bundle::pack_with(&self.root, &self.patterns, limits.bundle, &sent, &digests).map_err(|error| {
+                let advice = if error.is_too_large() && limits.bundle >= MAX_BUNDLE_BYTES {
+                    format!("; {LARGE_DATA}")
+                } else if error.is_too_large() {
+                    format!("; {LARGE_DATA}, or raise `limits.bundle_bytes` on the queens")
+                } else {
+                    format!(" (in {})", std::path::absolute(&self.root).as_ref().unwrap_or(&self.root).display())
+                };
+                Fault { path: "files".to_owned(), position: None, message: escape::line(&format!("{error}{advice}")) }
+            })?;
         let paths: Vec<FilePath> = bundle.paths().cloned().collect();
         let ignored = self.ignored_warning(&paths, &sent);
         let (digest, files, archive) = (bundle.digest(), bundle.file_count(), Bytes::from(bundle.into_archive()));
@@ -149,7 +158,8 @@ mod tests {
         let (file, text) = (dir.join("g.yaml"), format!("id: g\nfiles: {files}\nnodes: {{a: {{tool: noop}}}}"));
         std::fs::write(&file, &text).expect("a file");
         let mut tree = document::parse(text.as_bytes(), &Limits::default()).expect("it is YAML");
-        Selection::read(&file, (text.as_bytes(), &mut tree), &Limits::default(), &ReadOptions::default()).expect("it is valid")
+        Selection::read(&file, (text.as_bytes(), &mut tree), &Limits::default(), &ReadOptions::default())
+            .expect("it is valid")
     }
 
     #[test]

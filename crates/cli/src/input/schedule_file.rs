@@ -67,7 +67,12 @@ impl ScheduleSource {
     }
 
     /// Packs the graph's `files` into a bundle, and reads its local inputs.
-    pub(crate) fn pack(&self, selection: &Selection, limits: SizeLimits, console: &Console) -> Result<Packed, Vec<FileError>> {
+    pub(crate) fn pack(
+        &self,
+        selection: &Selection,
+        limits: SizeLimits,
+        console: &Console,
+    ) -> Result<Packed, Vec<FileError>> {
         selection.pack(limits, console).map_err(|error| vec![self.about_graph(error)])
     }
 

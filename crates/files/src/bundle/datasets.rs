@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use antfarm_model::{DATASETS_FILE, ContentDigest, MAX_DATASETS};
+use antfarm_model::{ContentDigest, DATASETS_FILE, MAX_DATASETS};
 
 use super::Bundle;
 use crate::{Entry, EntryKind};
@@ -16,7 +16,9 @@ impl Bundle {
     /// The datasets that the bundle lists, sorted.
     #[doc(hidden)]
     pub fn datasets(&self) -> Result<Vec<ContentDigest>, InvalidDatasets> {
-        let Some((entry, content)) = self.entries.iter().find(|(entry, _)| is_list(entry)) else { return Ok(Vec::new()) };
+        let Some((entry, content)) = self.entries.iter().find(|(entry, _)| is_list(entry)) else {
+            return Ok(Vec::new());
+        };
         let text = str::from_utf8(&self.archive[content.clone()]).map_err(|_| InvalidDatasets)?;
         let digests = text.lines().map(|line| line.parse().map_err(|_| InvalidDatasets));
         let digests = digests.collect::<Result<BTreeSet<_>, _>>()?;

@@ -5,10 +5,10 @@ use std::collections::BTreeSet;
 use std::io::Read;
 use std::path::Path;
 
-use antfarm_model::{DATASETS_FILE, ContentDigest, FilePath, FilePattern};
+use antfarm_model::{ContentDigest, DATASETS_FILE, FilePath, FilePattern};
 
-use super::{Bundle, datasets};
 use super::canonical::{BLOCK_BYTES, Layout};
+use super::{Bundle, datasets};
 use crate::{Entry, EntryKind, Filter, SelectError, open_file, select};
 
 /// How many of the largest files an error names.
@@ -63,7 +63,8 @@ impl Bundle {
         datasets: &BTreeSet<ContentDigest>,
     ) -> Result<Self, PackError> {
         let max_entries = (usize::try_from(max_bytes).unwrap_or(usize::MAX) / BLOCK_BYTES).max(MIN_SELECTED_ENTRIES);
-        let mut entries = if patterns.is_empty() { Vec::new() } else { select(root, patterns, Filter::Sources, max_entries)? };
+        let mut entries =
+            if patterns.is_empty() { Vec::new() } else { select(root, patterns, Filter::Sources, max_entries)? };
         entries.retain(|entry| !datasets::is_list(entry) && sent.iter().all(|it| entry.path.below(it).is_none()));
         let list = datasets::text(datasets);
         if !list.is_empty() {

@@ -5,9 +5,9 @@
 //! except for sorting names.
 
 mod args;
-mod datasets;
 pub(super) mod control;
 mod cycles;
+mod datasets;
 mod declared;
 pub(super) mod files;
 mod inputs;

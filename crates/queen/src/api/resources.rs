@@ -1,10 +1,10 @@
 //! The handlers of the routes, with one module per resource.
 
 pub(crate) mod archive;
-pub(crate) mod datasets;
 pub(crate) mod bundles;
 pub(crate) mod cluster;
 pub(crate) mod dashboard;
+pub(crate) mod datasets;
 pub(crate) mod drills;
 pub(crate) mod events;
 pub(crate) mod foragers;

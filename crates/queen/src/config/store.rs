@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use antfarm_env::Env;
-use antfarm_model::{DEFAULT_DATASET_BYTES, DEFAULT_BUNDLE_BYTES};
+use antfarm_model::{DEFAULT_BUNDLE_BYTES, DEFAULT_DATASET_BYTES};
 use antfarm_store::{Backend, ConfigError, InjectedBackend, Store, StoreConfig};
 
 use super::QueenOptions;

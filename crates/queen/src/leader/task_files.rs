@@ -11,7 +11,8 @@ pub(super) fn of_node(state: &State, shape: &Shape, node: NodeNo) -> Option<File
     let (bundle, files) = (shape.bundle(), shape.files(node));
     let outputs = files.map(|files| files.outputs.clone()).unwrap_or_default();
     let keeps_files = shape.options(node).launch.keeps_files();
-    let has_datasets = !shape.options(node).datasets.is_empty() || (shape.options(node).run.persistent && !state.datasets_of(bundle).is_empty());
+    let has_datasets = !shape.options(node).datasets.is_empty()
+        || (shape.options(node).run.persistent && !state.datasets_of(bundle).is_empty());
     (bundle.is_some() || files.is_some() || keeps_files).then(|| Files {
         bundle,
         has_inputs: has_datasets || files.is_some_and(|files| !files.inputs.is_empty()),

@@ -12,7 +12,12 @@ use crate::machine::State;
 use crate::state::{BundleRecord, Reply, Shape, StoredBundle};
 
 impl Step<'_> {
-    pub(super) fn put_bundle(&mut self, digest: ContentDigest, source: &GraphSource, datasets: &[ContentDigest]) -> Answer {
+    pub(super) fn put_bundle(
+        &mut self,
+        digest: ContentDigest,
+        source: &GraphSource,
+        datasets: &[ContentDigest],
+    ) -> Answer {
         let parts = self.take_parts(source);
         if self.state.bundle(&digest).is_none() {
             let mut archive = StoredBundle::default();

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use antfarm_model::{DatasetInput, ContentDigest, GraphNo, NodeNo};
+use antfarm_model::{ContentDigest, DatasetInput, GraphNo, NodeNo};
 
 use super::State;
 use crate::levels::Rule;

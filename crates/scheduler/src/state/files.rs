@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use antfarm_model::{ContentDigest, Elapsed, Fence, Namespace, Span, StoreMarker};
 
-use super::{Archive, Dataset, Backups, Core};
+use super::{Archive, Backups, Core, Dataset};
 use crate::collections::{COUNTERS, Memo, SharedMap, allocated, of_shared};
 
 /// The replicated state about files that belongs to no graph and no forager. Empty below feature level 3.

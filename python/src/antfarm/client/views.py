@@ -161,6 +161,19 @@ class ClusterHealth(TypedDict):
     needs_acceptance: bool
 
 
+class Dataset(TypedDict):
+    bytes: int
+    digest: str
+    files: int
+    missing: list[int]
+
+
+class Datasets(TypedDict):
+    bytes: int
+    count: int
+    limit_bytes: int
+
+
 CostClass = Literal["cpu", "io", "model"]
 EffectClass = Literal["pure", "idempotent", "guarded", "irrevocable"]
 
@@ -693,6 +706,7 @@ class ScheduledAs(TypedDict):
 class Graph(TypedDict):
     archived: NotRequired[bool]
     bundle: NotRequired[str | None]
+    datasets: NotRequired[Outputs | None]
     digest: str
     finished_at: NotRequired[str | None]
     flow: NotRequired[GraphFlow]

@@ -133,7 +133,9 @@ fn summary(graph: &Graph) -> String {
     }
     rows.extend(graph.max_parallel.map(|most| ("max parallel", most.to_string())));
     rows.extend(graph.bundle.clone().map(|digest| ("bundle", digest)));
-    let size = |it: antfarm_client::views::OutputsView| format!("{}, {}", count(it.files, "file"), crate::output::words::bytes(it.bytes));
+    let size = |it: antfarm_client::views::OutputsView| {
+        format!("{}, {}", count(it.files, "file"), crate::output::words::bytes(it.bytes))
+    };
     rows.extend(graph.datasets.map(|totals| ("local inputs", size(totals))));
     rows.extend(graph.archived.then(|| ("archived", format!("as {}@{}", graph.id, graph.number))));
     table::fields(&rows) + &outcome::problem_lines(graph)

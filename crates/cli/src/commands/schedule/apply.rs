@@ -77,7 +77,9 @@ impl Apply {
                 return Err(Stop::usage(format!("{first} and {second} both have the id {id}")));
             }
             let bundle = match source.selection(&schedule).map_err(invalid)? {
-                Some(selection) => Some(source.pack(&selection, selection.limits(client).await?, console).map_err(invalid)?),
+                Some(selection) => {
+                    Some(source.pack(&selection, selection.limits(client).await?, console).map_err(invalid)?)
+                }
                 None => None,
             };
             all.push(Checked { source, schedule, graph, bundle });
@@ -88,7 +90,8 @@ impl Apply {
 
 impl Checked {
     async fn send(&self, client: &Client) -> anyhow::Result<ScheduleChange> {
-        let (id, body, kind) = (self.schedule.id.as_str(), schedule_file::body(&self.schedule, self.bundle.as_ref()), "application/json");
+        let (id, body, kind) =
+            (self.schedule.id.as_str(), schedule_file::body(&self.schedule, self.bundle.as_ref()), "application/json");
         let put = || client.put_schedule(id, body.clone(), kind, self.bundle.as_ref().map(|bundle| bundle.digest));
         let sent = match &self.bundle {
             None => put().await,

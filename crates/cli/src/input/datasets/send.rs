@@ -76,7 +76,8 @@ impl Sender<'_> {
 async fn send_block(client: &Client, dataset: &Dataset, number: u64) -> anyhow::Result<Option<u64>> {
     let (reader, digest) = (Arc::clone(&dataset.reader), dataset.digest.to_string());
     let read = move || reader.lock().unwrap_or_else(PoisonError::into_inner).block(number);
-    let block = tokio::task::spawn_blocking(read).await?.map_err(|why| Stop::refused(unreadable(&dataset.path, why)))?;
+    let block =
+        tokio::task::spawn_blocking(read).await?.map_err(|why| Stop::refused(unreadable(&dataset.path, why)))?;
     match through_outage(|| client.put_dataset_block(&digest, number, block.clone())).await {
         Ok(()) => Ok(Some(block.len() as u64)),
         Err(error) if error.is_problem(ProblemType::UnknownBundle) => Ok(None),
@@ -85,7 +86,9 @@ async fn send_block(client: &Client, dataset: &Dataset, number: u64) -> anyhow::
 }
 
 /// Repeats a request whose copies are harmless.
-async fn through_outage<T, F: Future<Output = Result<T, ClientError>>>(request: impl Fn() -> F) -> Result<T, ClientError> {
+async fn through_outage<T, F: Future<Output = Result<T, ClientError>>>(
+    request: impl Fn() -> F,
+) -> Result<T, ClientError> {
     let began = Instant::now();
     loop {
         match request().await {

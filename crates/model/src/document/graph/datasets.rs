@@ -3,7 +3,7 @@
 use super::inputs::file_path;
 use crate::document::quote::quote;
 use crate::document::{Key, Tree, Value};
-use crate::{DatasetInput, ContentDigest, FilePath};
+use crate::{ContentDigest, DatasetInput, FilePath};
 
 /// Whether an item of `inputs` is a path on the submitter's machine.
 fn is_local(text: &str) -> bool {
@@ -24,7 +24,13 @@ pub(super) fn read(text: &str, place: Option<FilePath>) -> Result<DatasetInput, 
         let place = match place {
             Some(place) => place,
             None if text.starts_with("./") => file_path(text)?,
-            None => return Err(format!("{} needs a place in the working directory, as in {{data: {}}}", quote(text), quote(text))),
+            None => {
+                return Err(format!(
+                    "{} needs a place in the working directory, as in {{data: {}}}",
+                    quote(text),
+                    quote(text)
+                ));
+            }
         };
         return Ok(DatasetInput { dataset: DatasetInput::LOCAL, path: None, place: Some(place) });
     };

@@ -3,9 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::declared::Size;
-use super::{datasets, files};
 use super::reference::Resolver;
 use super::sub_graph;
+use super::{datasets, files};
 use crate::document::errors::Errors;
 use crate::document::params::STAND_IN;
 use crate::document::path::Path;

@@ -173,7 +173,8 @@ impl<'c, 't, 'p> Compiler<'c, 't, 'p> {
         let launch = run.as_ref().map(|_| launch::read(place, &fields, &self.defaults, errors)).unwrap_or_default();
         let run = run.map(|run| run.options).unwrap_or_default();
         let (none_failed, any_succeeded) = (trigger.is_join(), trigger == Trigger::AnySucceeded);
-        let mut options = NodeOptions { none_failed, any_succeeded, run, launch, ..self.options(place, &fields, resolver) };
+        let mut options =
+            NodeOptions { none_failed, any_succeeded, run, launch, ..self.options(place, &fields, resolver) };
         after.extend(options.sources());
         let errors = &mut *self.errors;
         let inputs = fields.optional("inputs", errors, |place, errors| {

@@ -29,7 +29,7 @@ use crate::api::resources::foragers::{self, session};
 use crate::api::resources::graphs::{self, batch, cancel, durations, resume, retry, structure, submit, timeline};
 use crate::api::resources::nodes::{self, answer, attempts, decide, explain, files, logs, pending, results};
 use crate::api::resources::store::{self, prune};
-use crate::api::resources::{archive, datasets, bundles, dashboard, events, health, schedules, tokens, tools};
+use crate::api::resources::{archive, bundles, dashboard, datasets, events, health, schedules, tokens, tools};
 
 /// The limit of every request body except a graph, a bundle or a part of a dataset.
 const SMALL_BODY: BodyLimit = BodyLimit::Bytes(1 << 20);

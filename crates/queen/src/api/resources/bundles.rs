@@ -35,7 +35,9 @@ pub(crate) async fn put(api: Api, _: NoQuery, body: Bytes) -> Result<(StatusCode
     let mut room = api.reserve_for_body(&body, || Ok(BUNDLE_COPIES * limit.min(affordable))).await?;
     let read = move || {
         let bundle = Bundle::read(&body, limit.min(affordable));
-        bundle.map(|it| (it.digest(), it.archive().len(), it.file_count(), it.datasets(), Upload::new(it.archive(), part_bytes)))
+        bundle.map(|it| {
+            (it.digest(), it.archive().len(), it.file_count(), it.datasets(), Upload::new(it.archive(), part_bytes))
+        })
     };
     let (digest, bytes, files, datasets, upload) = api.run_with_parse_permit(read).await?.map_err(|error| {
         if !error.is_too_large() {

@@ -207,7 +207,11 @@ fn read(
         schedule,
         warnings,
         producer: first_producer(&graph),
-        datasets: graph.nodes.iter().flat_map(|node| node.datasets().iter().map(|it| (node.id.clone(), it.dataset))).collect(),
+        datasets: graph
+            .nodes
+            .iter()
+            .flat_map(|node| node.datasets().iter().map(|it| (node.id.clone(), it.dataset)))
+            .collect(),
         newest_feature,
         requests: Requests::of(&graph),
         approvers: Approvers::of(&graph),

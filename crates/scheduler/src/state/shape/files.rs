@@ -2,7 +2,9 @@
 
 use std::sync::Arc;
 
-use antfarm_model::{DatasetInput, ContentDigest, Dependency, FilePath, FilePattern, Input, NodeFiles, NodeNo, SHELL_TOOL};
+use antfarm_model::{
+    ContentDigest, DatasetInput, Dependency, FilePath, FilePattern, Input, NodeFiles, NodeNo, SHELL_TOOL,
+};
 
 use super::Shape;
 use super::kind::Kind;

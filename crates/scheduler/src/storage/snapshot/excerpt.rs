@@ -23,7 +23,12 @@ impl State {
             core.tools.entry(used.tool).or_insert_with(|| ToolRecord::new(name, None)).users += 1;
         }
         if let Some(digest) = record.shape.bundle() {
-            let empty = BundleRecord { archive: StoredBundle::default(), datasets: Arc::default(), kept_until: elapsed, users: 1 };
+            let empty = BundleRecord {
+                archive: StoredBundle::default(),
+                datasets: Arc::default(),
+                kept_until: elapsed,
+                users: 1,
+            };
             core.files.bundles.insert(digest, empty);
         }
         core.graphs.insert(graph, Arc::clone(record));

@@ -6,7 +6,7 @@ use antfarm_model::{ContentDigest, Elapsed, Fence, ForagerNo, Namespace, StoreMa
 
 use super::graph::RECORD_BYTES;
 use crate::levels::Rule;
-use crate::state::{ArchiveRoot, Dataset, Backups, BundleRecord, Core, ForagerFiles, StoredBundle, TokenChange};
+use crate::state::{ArchiveRoot, Backups, BundleRecord, Core, Dataset, ForagerFiles, StoredBundle, TokenChange};
 
 /// A snapshot record about files. These records come after those of the foragers.
 #[derive(Debug)]
@@ -50,7 +50,11 @@ impl FilesRecord {
         let store = (marker.is_some() || !inherited.is_empty()).then_some(Self::Store { marker, inherited });
         let foragers =
             core.foragers.values().filter_map(|it| Some(Self::Forager { forager: it.no, files: it.files.clone()? }));
-        let bundles = core.files.bundles.iter().map(|(&digest, it)| Self::Bundle { digest, kept_until: it.kept_until, datasets: it.datasets.to_vec() });
+        let bundles = core.files.bundles.iter().map(|(&digest, it)| Self::Bundle {
+            digest,
+            kept_until: it.kept_until,
+            datasets: it.datasets.to_vec(),
+        });
         let datasets = core.files.datasets.iter().map(|(&digest, &record)| Self::Dataset { digest, record });
         let backups = (core.files.backups != Backups::default()).then(|| core.files.backups.clone());
         let archive = &core.files.archive;
@@ -90,7 +94,8 @@ impl FilesRecord {
                 for listed in &datasets {
                     core.files.datasets.get_mut(listed)?.users += 1;
                 }
-                let record = BundleRecord { archive: StoredBundle::default(), datasets: datasets.into(), kept_until, users: 0 };
+                let record =
+                    BundleRecord { archive: StoredBundle::default(), datasets: datasets.into(), kept_until, users: 0 };
                 core.files.bundles.insert(digest, record);
             }
             Self::Archive(root) => core.files.archive.root = *root,

@@ -36,7 +36,8 @@ fn upload(part: u32, bytes: &[u8]) -> Command {
 }
 
 fn put_uploaded(parts: u32) -> Command {
-    FilesCommand::PutBundle { digest: BUNDLE, source: GraphSource::Uploaded { upload: 4, parts }, datasets: Vec::new() }.into()
+    FilesCommand::PutBundle { digest: BUNDLE, source: GraphSource::Uploaded { upload: 4, parts }, datasets: Vec::new() }
+        .into()
 }
 
 #[test]
@@ -147,7 +148,9 @@ fn a_large_bundle_counts_in_the_size_of_the_state_and_takes_records_of_ordinary_
     let mut cluster = without_store();
     let before = cluster.state.snapshot().bytes();
     let source = GraphSource::Inline(Arc::clone(&archive));
-    cluster.apply_one(FilesCommand::PutBundle { digest: BUNDLE, source, datasets: Vec::new() }.into()).expect("the level allows it");
+    cluster
+        .apply_one(FilesCommand::PutBundle { digest: BUNDLE, source, datasets: Vec::new() }.into())
+        .expect("the level allows it");
     let added = cluster.state.snapshot().bytes() - before;
     assert!((archive.len()..archive.len() + 8_192).contains(&added), "{added}");
     assert!(cluster.state.snapshot().records().all(|record| record.len() < (1 << 20) + 64));

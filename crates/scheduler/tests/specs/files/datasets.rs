@@ -2,12 +2,14 @@
 
 use std::sync::Arc;
 
-use antfarm_model::{CatchUp, ContentDigest, FeatureLevel, GraphNo, NodeNo, Overlap, ProtocolLevel, Span, WallTime};
+use antfarm_model::{
+    CatchUp, ContentDigest, FeatureLevel, GraphNo, NodeNo, Overlap, ProtocolLevel, Span, StoreMarker, WallTime,
+};
 use antfarm_scheduler::{
     BackupCommand, Command, FilesCommand, GraphSource, Refusal, Reply, RetryAction, ScheduleCommand, StoredBundle,
 };
 
-use super::{BUNDLE, NAMESPACE, activate, add_forager, reload, restore, submit, with_store};
+use super::{BUNDLE, MARKER, NAMESPACE, activate, add_forager, pipeline, reload, restore, submit, with_store};
 use crate::cluster::Cluster;
 use crate::pipeline::Pipeline;
 use crate::schedules::{every, on_s};
@@ -43,6 +45,21 @@ fn reader(dataset: ContentDigest) -> String {
     format!("{{id: g, nodes: {{a: {{tool: note, inputs: {{rows: 'dataset:{dataset}/big.csv'}}}}}}}}")
 }
 
+/// Runs these fields as a revision, because a pipeline's graph needs the first number. The forager has found `marker`.
+fn revised(fields: &str, marker: Option<StoreMarker>) -> Pipeline {
+    let mut p = pipeline("nodes: {first: {tool: note}}");
+    p.fail("first").cluster.apply_one(Command::RaiseFeatureLevel { level: FeatureLevel::V4 }).expect("it is allowed");
+    add_forager(&mut p.cluster, "f", ProtocolLevel::V3, marker);
+    for digest in [DATA, OTHER] {
+        complete(&mut p.cluster, digest);
+    }
+    p.cluster.apply_one(put_bundle(BUNDLE, &[DATA, OTHER])).expect("they are complete");
+    let revise = Command::Retry(Box::new(p.revision_with(fields, false, Some(BUNDLE)).1));
+    p.cluster.apply_one(revise).expect("it has finished");
+    p.settle();
+    p
+}
+
 fn is_gone_after(cluster: &mut Cluster, number: GraphNo, span: Span) -> bool {
     reload(cluster);
     cluster.advance_time(span);
@@ -71,7 +88,8 @@ fn a_bundle_lists_only_complete_datasets_and_a_node_takes_only_listed_ones() {
     assert_eq!(cluster.apply_one(put_bundle(BUNDLE, &[OTHER, DATA])), Err(Refusal::UnknownDataset(DATA)));
     complete(cluster, DATA);
     cluster.apply_one(put_bundle(BUNDLE, &[OTHER, OTHER])).expect("it is complete");
-    let nested = format!("{{id: g, nodes: {{a: {{graph: {{nodes: {{b: {{tool: note, inputs: 'dataset:{DATA}'}}}}}}}}}}}}");
+    let nested =
+        format!("{{id: g, nodes: {{a: {{graph: {{nodes: {{b: {{tool: note, inputs: 'dataset:{DATA}'}}}}}}}}}}}}");
     for text in [reader(DATA), nested, "{id: g, nodes: {a: {tool: note, inputs: ./big.csv}}}".to_owned()] {
         assert_eq!(cluster.apply_one(submit(&text, Some(BUNDLE))), Err(Refusal::UnlistedDataset("a".into())), "{text}");
     }
@@ -86,7 +104,8 @@ fn a_dataset_stays_until_its_last_graph_and_schedule_are_gone() {
     let cluster = &mut at_level_4();
     let number = complete(cluster, DATA);
     let schedule = Command::define_schedule(every(10, Overlap::Allow, CatchUp::All), Some(OTHER));
-    let commands = vec![put_bundle(BUNDLE, &[DATA]), put_bundle(OTHER, &[DATA]), schedule, submit(&reader(DATA), Some(BUNDLE))];
+    let commands =
+        vec![put_bundle(BUNDLE, &[DATA]), put_bundle(OTHER, &[DATA]), schedule, submit(&reader(DATA), Some(BUNDLE))];
     assert!(cluster.apply(commands).iter().all(Result::is_ok));
     assert!(!is_gone_after(cluster, number, HOUR));
     let graph = GraphNo(number.0 + 1);
@@ -101,7 +120,12 @@ fn a_backup_pins_the_datasets_of_open_graphs_and_of_schedules() {
     let cluster = &mut at_level_4();
     let numbers = [DATA, OTHER, ContentDigest([5; 32])].map(|digest| complete(cluster, digest));
     let schedule = Command::define_schedule(every(10, Overlap::Allow, CatchUp::All), Some(OTHER));
-    cluster.apply(vec![put_bundle(BUNDLE, &[DATA]), put_bundle(OTHER, &[OTHER]), schedule, submit(&reader(DATA), Some(BUNDLE))]);
+    cluster.apply(vec![
+        put_bundle(BUNDLE, &[DATA]),
+        put_bundle(OTHER, &[OTHER]),
+        schedule,
+        submit(&reader(DATA), Some(BUNDLE)),
+    ]);
     cluster.apply_one(Command::Backup(BackupCommand::Begin { taken_at: WallTime(1) })).expect("the level allows it");
     reload(cluster);
     assert_eq!(numbers.map(|number| cluster.state.backups().pins(number)), [true, true, false]);
@@ -116,7 +140,12 @@ fn a_restored_cluster_reads_a_dataset_in_place_until_it_is_sent_again() {
     let own = activate(cluster);
     let read_from = |cluster: &Cluster| {
         let graph = cluster.state.graph(GraphNo(number.0 + 1)).expect("it is restored");
-        cluster.state.dataset_inputs(graph.shape(), NodeNo(0)).next()?.outputs.map(|it| (it.key.namespace, it.key.graph))
+        cluster
+            .state
+            .dataset_inputs(graph.shape(), NodeNo(0))
+            .next()?
+            .outputs
+            .map(|it| (it.key.namespace, it.key.graph))
     };
     assert_eq!(keep(cluster, DATA), number);
     assert_eq!(read_from(cluster), Some((NAMESPACE, number)));
@@ -132,14 +161,7 @@ fn a_revision_repeats_only_the_nodes_whose_datasets_have_changed() {
                 last: {{tool: note, after: a}}}}"
         )
     };
-    let mut cluster = at_level_4();
-    for digest in [DATA, OTHER] {
-        complete(&mut cluster, digest);
-    }
-    let graph = submit(&format!("{{id: g, defaults: {{retries: 0}}, {}}}", fields(DATA)), Some(BUNDLE));
-    cluster.apply(vec![put_bundle(BUNDLE, &[DATA, OTHER]), graph]);
-    let p = &mut Pipeline { cluster };
-    p.settle();
+    let p = &mut revised(&fields(DATA), Some(MARKER));
     p.succeed("a", "0").succeed("b", "0").fail("last");
     for (second, expected) in [(DATA, [true, true, false]), (OTHER, [true, false, false])] {
         let steps = p.revision_with(&fields(second), false, Some(BUNDLE)).0.steps;
@@ -150,14 +172,9 @@ fn a_revision_repeats_only_the_nodes_whose_datasets_have_changed() {
 
 #[test]
 fn a_node_with_a_dataset_waits_for_a_forager_with_the_store() {
-    let mut cluster = at_level_4();
-    add_forager(&mut cluster, "f", ProtocolLevel::V3, None);
-    complete(&mut cluster, DATA);
-    cluster.apply(vec![put_bundle(BUNDLE, &[DATA]), submit(&reader(DATA), Some(BUNDLE))]);
-    let p = &mut Pipeline { cluster };
-    p.settle();
+    let p = &mut revised(&format!("nodes: {{a: {{tool: note, inputs: 'dataset:{DATA}'}}}}"), None);
     assert_eq!(p.running(), [""; 0]);
-    add_forager(&mut p.cluster, "f", ProtocolLevel::V3, Some(super::MARKER));
+    add_forager(&mut p.cluster, "f", ProtocolLevel::V3, Some(MARKER));
     p.settle();
     assert_eq!(p.running(), ["a"]);
 }

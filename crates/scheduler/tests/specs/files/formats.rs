@@ -73,7 +73,11 @@ fn every_command_about_files_round_trips_and_is_refused_at_feature_level_2() {
 #[test]
 fn a_bundle_that_starts_like_a_graph_of_an_unknown_version_does_not_stop_a_replica() {
     let bytes: Arc<[u8]> = [3, 9, 0, 0].into();
-    let put = FilesCommand::PutBundle { digest: BUNDLE, source: GraphSource::Inline(Arc::clone(&bytes)), datasets: Vec::new() };
+    let put = FilesCommand::PutBundle {
+        digest: BUNDLE,
+        source: GraphSource::Inline(Arc::clone(&bytes)),
+        datasets: Vec::new(),
+    };
     for command in [put, FilesCommand::UploadBundle { upload: 1, part: 0, bytes }] {
         assert_eq!(entry(command.into()).check_supported(FeatureLevel::LATEST), Ok(()));
     }

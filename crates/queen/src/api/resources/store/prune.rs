@@ -151,7 +151,9 @@ impl Api {
         let pinned = self.pinned_by_stored_backups(namespace).await?;
         let is_kept = |graph: &GraphNo| {
             pinned.contains(graph)
-                || self.shared.replica.read(|state| state.graph(*graph).is_some() || state.is_dataset(*graph) || state.backups().pins(*graph))
+                || self.shared.replica.read(|state| {
+                    state.graph(*graph).is_some() || state.is_dataset(*graph) || state.backups().pins(*graph)
+                })
         };
         let (kept_graphs, unused): (Vec<_>, _) = store.graphs(namespace).await?.into_iter().partition(is_kept);
         let mut kept = store.backup_usage(namespace).await?;

@@ -47,12 +47,17 @@ impl Api {
     }
 
     /// Fails if a schedule's node takes a dataset that the bundle does not list. For a graph, `apply` checks that.
-    pub(crate) fn require_listed(&self, bundle: Option<ContentDigest>, taken: Vec<(Name, ContentDigest)>) -> Result<(), Problem> {
+    pub(crate) fn require_listed(
+        &self,
+        bundle: Option<ContentDigest>,
+        taken: Vec<(Name, ContentDigest)>,
+    ) -> Result<(), Problem> {
         self.shared.replica.read(|state| {
             if bundle.is_some_and(|digest| state.bundle(&digest).is_none()) {
                 return Ok(()); // the command is refused, and the client then sends the bundle again
             }
-            let unlisted = taken.into_iter().find(|(_, digest)| state.datasets_of(bundle).binary_search(digest).is_err());
+            let unlisted =
+                taken.into_iter().find(|(_, digest)| state.datasets_of(bundle).binary_search(digest).is_err());
             unlisted.map_or(Ok(()), |(node, _)| Err(Refusal::UnlistedDataset(node.as_str().into()).into()))
         })
     }

@@ -32,12 +32,9 @@ impl DatasetInput {
     /// How a name in a worker's arguments begins. A digest follows, or in a submitter's document a local path.
     pub const NAME_PREFIX: &str = ".dataset-";
 
-    /// Like [`Self::NAME_PREFIX`], for files that the worker only reads.
-    pub const READ_ONLY_PREFIX: &str = ".dataset-ro-";
-
     /// The input that a name in the arguments stands for: all files, in a directory of that name.
     pub fn named(name: &str) -> Option<Self> {
-        let dataset = Self::split_name(name)?.1.parse().ok()?;
+        let dataset = name.strip_prefix(Self::NAME_PREFIX)?.parse().ok()?;
         Some(Self { dataset, path: None, place: Some(FilePath::new(name).ok()?) })
     }
 
@@ -49,12 +46,6 @@ impl DatasetInput {
             let name = &rest[..rest.bytes().take(MAX_BYTES).position(|byte| byte == b'"')?];
             Self::named(name).map(|_| name)
         })
-    }
-
-    /// The prefix of a name, and what follows it.
-    pub(crate) fn split_name(name: &str) -> Option<(&str, &str)> {
-        let prefixes = [Self::READ_ONLY_PREFIX, Self::NAME_PREFIX];
-        prefixes.into_iter().find_map(|prefix| Some((prefix, name.strip_prefix(prefix)?)))
     }
 
     /// An upper bound on the stored size in bytes, which also approximates the size in memory.

@@ -14,6 +14,7 @@ mod clocks;
 mod cluster;
 mod contract;
 mod dashboard;
+mod datasets;
 mod deadlines;
 mod drills;
 mod events;

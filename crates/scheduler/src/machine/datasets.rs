@@ -34,12 +34,6 @@ impl State {
         self.core.files.datasets_of(bundle)
     }
 
-    /// The sources of a node's `inputs` that name datasets.
-    #[doc(hidden)]
-    pub fn dataset_inputs<'a>(&'a self, shape: &'a Shape, node: NodeNo) -> impl Iterator<Item = PlacedInput> + 'a {
-        shape.options(node).datasets.iter().map(|input| self.dataset_input(shape, input.clone()))
-    }
-
     /// The number and size of the files in a bundle's datasets, if it has any. O(datasets).
     #[doc(hidden)]
     pub fn dataset_totals_of(&self, bundle: Option<ContentDigest>) -> Option<(u64, u64)> {
@@ -54,7 +48,8 @@ impl State {
     }
 
     /// The source of an input. It has no outputs unless the graph's bundle lists the dataset.
-    fn dataset_input(&self, shape: &Shape, input: DatasetInput) -> PlacedInput {
+    #[doc(hidden)]
+    pub fn dataset_input(&self, shape: &Shape, input: DatasetInput) -> PlacedInput {
         let DatasetInput { dataset, path, place } = input;
         let is_listed = self.datasets_of(shape.bundle()).binary_search(&dataset).is_ok();
         let outputs = self.dataset(&dataset).filter(|_| is_listed).and_then(|it| it.outputs(dataset));

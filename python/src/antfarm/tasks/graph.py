@@ -36,7 +36,7 @@ class Graph:
 
     `files` are patterns of further files that travel beside the source. `dependencies` replaces the script's PEP 723
     block with a list of requirements or a lock file. `env` names the variables of this process that tasks get, or maps
-    names to values.
+    names to values. With `share_workers`, the workers of one run also serve later ones, and keep their globals.
     """
 
     def __init__(
@@ -46,12 +46,14 @@ class Graph:
         files: Sequence[str] = (),
         dependencies: Sequence[str] | Path | None = None,
         env: Sequence[str] | Mapping[str, str | None] = (),
+        share_workers: bool = False,
         **options: Unpack[GraphOptions],
     ) -> None:
         self.name = name
         self._needs = ([files] if isinstance(files, str) else files, dependencies, env)
         self._scope = Scope(Contents())
         self._fields: dict[str, Any] = self._scope.contents.value(read(options, GraphOptions), "options")
+        self._defaults = {"attachments": True, "near_inputs": True} | ({} if share_workers else {"fresh_workers": True})
         self._tokens: list[Token[Scope | None]] = []
 
     def __enter__(self) -> Self:
@@ -102,7 +104,7 @@ class Graph:
             if client or id or resume or options or timeout is not None:
                 raise GraphError("local=True starts a new run on its own cluster, and takes no id, client or timeout")
             return self._run_here(params).wait(check=check, progress=False)
-        run, start = self._starter(params, id, client, resume, options)
+        run, start = self._starter(params, id, client, resume, options, progress)
         with run.cancel_on_interrupt():
             start()
             return run.wait(timeout=timeout, check=check, progress=progress, logs=logs)
@@ -154,7 +156,13 @@ class Graph:
         return run
 
     def _starter(
-        self, params: Params, id: str | None, client: Client | None, resume: bool, options: ResumeOptions
+        self,
+        params: Params,
+        id: str | None,
+        client: Client | None,
+        resume: bool,
+        options: ResumeOptions,
+        progress: bool | None = None,
     ) -> tuple[Run, Callable[[], None]]:
         read(options, ResumeOptions)
         if (resume and id is None) or (options and not resume):
@@ -165,6 +173,7 @@ class Graph:
             with suppress(NotFoundError):
                 earlier = client.graph(id)
         submission = self._prepare(params, earlier)
+        submission.progress = progress
         run = submission.new_run(id, self._connect(client))
         if earlier is None or earlier.get("finished_at") is None:
             return run, partial(submission.submit, run)
@@ -200,7 +209,7 @@ class Graph:
         header = {"id": self.name, **self._fields}
         files, dependencies, env = self._needs
         submission = Submission(
-            self._scope, header, params or {}, Needs(files, [] if relay else dependencies, env, relay)
+            self._scope, header, params or {}, Needs(files, [] if relay else dependencies, env, relay), self._defaults
         )
         submission.keep_params(earlier.get("params", {}) if earlier else {})
         return submission

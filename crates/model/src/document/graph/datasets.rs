@@ -79,10 +79,10 @@ fn replace_in_names(tree: &mut Tree<'_>, replace: &mut dyn FnMut(&str) -> Option
     let Value::String(text) = &mut tree.value else {
         return children(tree).for_each(|child| replace_in_names(child, replace));
     };
-    if let Some((prefix, path)) = DatasetInput::split_name(text).filter(|(_, path)| is_local(path))
+    if let Some(path) = text.strip_prefix(DatasetInput::NAME_PREFIX).filter(|path| is_local(path))
         && let Some((dataset, _)) = replace(path)
     {
-        *text = format!("{prefix}{dataset}").into();
+        *text = format!("{}{dataset}", DatasetInput::NAME_PREFIX).into();
     }
 }
 

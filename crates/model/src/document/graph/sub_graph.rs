@@ -91,6 +91,7 @@ pub(super) fn read<'t>(
     let (tree, mut document) = (Tree { value: Value::Map(entries), position: place.tree.position }, String::new());
     tree.write_json(&mut document);
     let needs_level_4 = written::level_4_field(&tree).is_some();
+    let may_attach = written::first_found(&tree, |map| map.field("attachments").map(drop)).is_some();
     let prefix_len = outer.prefix_len + name.len() + 1 + if has_items(node.tree) { INDEX_LENGTH } else { 0 };
     let (args, nesting) =
         (arguments(node, errors)?, Nesting { depth: outer.depth + 1, prefix_len, imports: &imports, ..outer });
@@ -100,9 +101,9 @@ pub(super) fn read<'t>(
         || nodes_of(place.tree)
             .any(|(_, node)| ["inputs", "outputs", "keep_on_failure"].iter().any(|field| node.field(field).is_some()));
     let datasets: BTreeSet<_> = child.nodes.iter().flat_map(NodeDefinition::datasets).map(|it| it.dataset).collect();
-    let whole = |dataset| DatasetInput { dataset, path: None, place: None };
+    let datasets = datasets.into_iter().map(|dataset| DatasetInput { dataset, path: None, place: None }).collect();
     let (document, tools) = (document.into(), tools.into_iter().cloned().collect());
-    Some((SubGraph { document, tools, imports, uses_store, needs_level_4 }, datasets.into_iter().map(whole).collect()))
+    Some((SubGraph { document, tools, imports, uses_store, needs_level_4, may_attach }, datasets))
 }
 
 impl SubGraph {

@@ -111,6 +111,7 @@ pub(crate) async fn show(
         view.params = shape.params().map(|params| (**params).clone()).unwrap_or_default();
         view.max_parallel = shape.max_parallel();
         view.masked_results = it.masked_results();
+        view.worker_warnings = it.worker_warnings();
         view.bundle = shape.bundle().map(|digest| digest.to_string());
         view.datasets = datasets.map(|(files, bytes)| antfarm_api::views::OutputsView { files, bytes });
         view.archived = it.archived.is_some();

@@ -142,8 +142,7 @@ fn a_restored_cluster_reads_a_dataset_in_place_until_it_is_sent_again() {
         let graph = cluster.state.graph(GraphNo(number.0 + 1)).expect("it is restored");
         cluster
             .state
-            .dataset_inputs(graph.shape(), NodeNo(0))
-            .next()?
+            .dataset_input(graph.shape(), graph.shape().options(NodeNo(0)).datasets[0].clone())
             .outputs
             .map(|it| (it.key.namespace, it.key.graph))
     };

@@ -45,7 +45,6 @@ class Argument(NamedTuple):
 
     place: str
     size: int
-    is_pickle: bool
     is_copy: bool
 
 
@@ -61,6 +60,8 @@ class Contents(Encoder):
         # The classes that no worker can import, and the variables that pickled functions may read. Copies share them.
         self.own_classes: dict[str, type] = {}
         self.variables: set[str] = set()
+        # For each task without a return annotation, how other calls take its result.
+        self.uses: dict[str, set[str]] = {}
         self.warned: set[str] = set()
         self.files: dict[str, Entry] = {}
         # For errors about size: the argument being encoded, and the bytes of files in each.
@@ -76,6 +77,7 @@ class Contents(Encoder):
         other.task_modules, other.class_modules = self.task_modules.copy(), self.class_modules.copy()
         other.definitions, other.functions = self.definitions.copy(), self.functions.copy()
         other.own_classes, other.variables = self.own_classes, self.variables
+        other.uses = self.uses
         other.files, other.file_bytes = self.files.copy(), self.file_bytes.copy()
         other.arguments, other.copied_bytes = self.arguments.copy(), self.copied_bytes
         return other
@@ -101,7 +103,9 @@ class Contents(Encoder):
         if pickled.size <= MAX_INLINE_BYTES and not is_file:
             return pickled.inline()
         if is_file and pickled.size > MAX_BUNDLE_BYTES:
-            raise UnsupportedValue(f"its pickle has more than {MAX_BUNDLE_BYTES >> 20} MiB; pass the data as an argument")
+            raise UnsupportedValue(
+                f"its pickle has more than {MAX_BUNDLE_BYTES >> 20} MiB; pass the data as an argument"
+            )
         # The list refers to the value's buffers, but not to everything that the pickler has seen.
         entry = Entry(Content(pickled.size, list(pickled.chunks()).copy))
         return pickled.header() | {"@file": self.add_files(PICKLE, {PICKLE: entry.in_memory() if is_file else entry})}
@@ -140,7 +144,7 @@ class Contents(Encoder):
         if f"data/{identity}/{name}" not in self.files:
             self.files |= {f"data/{identity}/{inner}": entry for inner, entry in entries.items()}
             self.file_bytes[self.place] = self.file_bytes.get(self.place, 0) + size
-            self.arguments[identity] = Argument(self.place, size, root is None, is_copy)
+            self.arguments[identity] = Argument(self.place, size, is_copy)
             self.copied_bytes += size if is_copy else 0
         return {TAG: FILE, "id": identity, "name": name}
 

@@ -24,6 +24,7 @@ from ..build.contents import Contents, Entry, read_tree
 from ..build.large import Content
 from ..build.scope import Call
 from ..errors import GraphError, UnsupportedValue, warn_caller
+from ..hints import AS_IT_IS
 from ..names import main_name
 from . import dependencies, package_data
 from .datasets import unchanged
@@ -82,6 +83,7 @@ class Bundle:
             "modules": sorted(sources.visited),
             "install": install,
             "made_idempotent": made_idempotent,
+            "taken_as": {task: max(uses) for task, uses in sorted(contents.uses.items()) if AS_IT_IS not in uses},
             **described,
             **({"relay": needs.relay} if needs.relay else {}),
             **settings_for_workers(state, variables, needs.env, secrets, is_local=needs.relay is not None),

@@ -16,7 +16,7 @@ from ...errors import ApiError, InvalidError
 from ..build.contents import MIN_LARGE_BYTES, Argument, Entry
 from ..build.large import Changed, Content
 from ..errors import GraphError
-from ..values import DATASET, FILE, TAG
+from ..values import FILE, TAG
 
 LIST_FILE = ".antfarm-datasets"
 MAX_DATASETS = 8192
@@ -31,10 +31,6 @@ class Large(NamedTuple):
     id: str
     argument: Argument
     entries: dict[str, Entry]
-
-    def name(self, source: str) -> str:
-        """What stands for its id in a document. A pickle is only mapped, so attempts can take turns with one file."""
-        return f"{DATASET}{'ro-' if self.argument.is_pickle else ''}{source}"
 
 
 def split(
@@ -85,7 +81,9 @@ def renamed(document: dict[str, Any], names: Mapping[str, str]) -> dict[str, Any
     """Replaces the ids of local files."""
     if not names:
         return document
-    text = REFERENCE.sub(lambda it: it[0].removesuffix(it[1]) + json.dumps(names.get(it[1], it[1]))[1:-1], json.dumps(document))
+    text = REFERENCE.sub(
+        lambda it: it[0].removesuffix(it[1]) + json.dumps(names.get(it[1], it[1]))[1:-1], json.dumps(document)
+    )
     return dict(json.loads(text))
 
 
@@ -123,7 +121,9 @@ def send(large: list[Large], client: Client, progress: bool | None) -> dict[str,
 
 def listing_of(large: Large, meter: Meter) -> Listing:
     files = large.entries.items()
-    listing = Listing((Member(name, None if it.content is None else it.chunks, it.is_executable) for name, it in files), meter.add)
+    listing = Listing(
+        (Member(name, None if it.content is None else it.chunks, it.is_executable) for name, it in files), meter.add
+    )
     for name, (content, _) in files:
         if isinstance(content, Content) and content.digest not in (None, listing.file_digests[name]):
             raise Changed

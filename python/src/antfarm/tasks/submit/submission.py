@@ -10,10 +10,10 @@ import shutil
 import time
 import warnings
 from collections import Counter
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from pathlib import Path
-from typing import Any, cast
+from typing import Any, TypeVar, cast
 
 from ...client import Client, views
 from ...errors import ConflictError, InvalidError, NotFoundError, printable
@@ -23,12 +23,14 @@ from ..build.scope import Scope
 from ..build.task import BUNDLE_DIRECTORY, COMMAND, is_declared_idempotent
 from ..errors import GraphError, GraphWarning
 from ..names import find_local
-from ..values import FILE, TAG
+from ..values import DATASET, FILE, TAG
 from . import datasets
 from .bundle import Bundle, Needs, archive, write_files
 from .in_process import for_this_process
 from .run import Run
 from .yaml import to_yaml
+
+T = TypeVar("T")
 
 INSTALL_LABEL = {"antfarm.install": "true"}
 # No cluster's limits refuse a node that is smaller than this.
@@ -39,9 +41,20 @@ DEFAULT_BUNDLE_BYTES = 16 << 20
 
 
 class Submission:
-    """A graph with the values of its parameters and its bundle. `header` has the fields other than the nodes."""
+    """A graph with the values of its parameters and its bundle. `header` has the fields other than the nodes.
 
-    def __init__(self, scope: Scope, header: dict[str, Any], params: Mapping[str, object], needs: Needs) -> None:
+    `newer_defaults` need feature level 4. An older cluster gets the graph without them.
+    """
+
+    def __init__(
+        self,
+        scope: Scope,
+        header: dict[str, Any],
+        params: Mapping[str, object],
+        needs: Needs,
+        newer_defaults: Mapping[str, bool],
+    ) -> None:
+        self.newer_defaults = newer_defaults
         self.scope, self.header, self.name, self.contents = scope, header, header["id"], scope.contents.copy()
         self.params = {name: self.contents.value(value, f"parameter {name}") for name, value in params.items()}
         for name, value in self.params.items():
@@ -68,7 +81,7 @@ class Submission:
             if large:
                 digests = datasets.send(large, client, self.progress)
                 files[datasets.LIST_FILE] = Entry("".join(f"{it}\n" for it in sorted(digests.values())).encode())
-                self.names = {one.id: one.name(digests[one.id]) for one in large}
+                self.names = {one.id: DATASET + digests[one.id] for one in large}
             for one in large:  # A sub-graph's result can name them.
                 self.contents.files |= {f"data/{self.names[one.id]}/{name}": it for name, it in one.entries.items()}
             self.archive = archive(files)
@@ -92,7 +105,7 @@ class Submission:
         files = self.send_data(run.client)
         try:
             with self.explaining_size():
-                graph = run.client.submit(self.document(run.id), files=files)
+                graph = self.for_any_cluster(lambda: run.client.submit(self.document(run.id), files=files))
         except ConflictError as error:
             if error.kind != "conflict" or not can_continue(run):
                 raise
@@ -140,9 +153,9 @@ class Submission:
 
     def schedule(self, timing: dict[str, Any], client: Client | None) -> views.AppliedSchedule:
         client = client or Client()
-        files = self.send_data(client)
+        apply, files = client.apply_schedule, self.send_data(client)
         with self.explaining_size():
-            applied = client.apply_schedule(self.name, timing | {"graph": self.graph()}, files=files)
+            applied = self.for_any_cluster(lambda: apply(self.name, timing | {"graph": self.graph()}, files=files))
         warn(applied.get("warnings", []))
         return applied
 
@@ -159,7 +172,7 @@ class Submission:
         # `antfarm submit` sends the paths in these names as datasets, and leaves them out of the bundle.
         _, large = datasets.split(self.bundle.files, self.contents.arguments, directory.name, DEFAULT_BUNDLE_BYTES)
         for one in large:
-            self.names[one.id] = one.name(f"./{directory.name}/data/{one.id}/{min(one.entries)}")
+            self.names[one.id] = f"{DATASET}./{directory.name}/data/{one.id}/{min(one.entries)}"
         graph = self.graph(directory.name)
         path.write_text(to_yaml({"id": self.name, **timing, "graph": graph} if timing else graph), encoding="utf-8")
 
@@ -174,7 +187,19 @@ class Submission:
                     node["requires"] = node.get("requires", {}) | INSTALL_LABEL
         params = {"params": self.header["params"] | self.params} if self.params else {}
         graph = datasets.renamed(self.header | params | {"files": [directory], "nodes": nodes}, self.names)
+        if self.newer_defaults:
+            graph["defaults"] = {**self.newer_defaults, **(graph.get("defaults") or {})}
         return for_this_process(graph) if self.is_local else graph
+
+    def for_any_cluster(self, send: Callable[[], T]) -> T:
+        try:
+            return send()
+        except (ConflictError, InvalidError) as error:
+            is_unknown = any(fault.path.endswith("defaults.attachments") for fault in error.faults)
+            if not is_unknown and error.kind != "feature-level-too-low":
+                raise
+        self.newer_defaults = {}
+        return send()
 
     @contextmanager
     def explaining_size(self) -> Iterator[None]:

@@ -4,7 +4,7 @@ import type { JSX } from "preact";
 import type { Schemas } from "../api/types";
 import { Bundle } from "../components/download";
 import { isFailure, present, ProgressBar, refine, toleratesAll } from "../components/state";
-import { count, plural, time, words } from "../format";
+import { bytes, count, plural, time, words } from "../format";
 import { link, linkWith, nodeLink } from "../router";
 import { Elapsed } from "./list";
 import { Trouble } from "./trouble";
@@ -43,6 +43,7 @@ export function Summary({ graph }: { graph: Schemas["Graph"] }): JSX.Element {
               <Bundle digest={graph.bundle} />
             </>
           )}
+          {graph.datasets && ` · ${bytes(graph.datasets.bytes)} of local inputs`}
         </span>
       </p>
       <Cleanup graph={graph} />

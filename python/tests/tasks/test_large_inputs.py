@@ -106,9 +106,9 @@ def test_a_continued_run_sends_and_repeats_only_what_has_changed(client, name, b
     assert len(blocks[0]) == 4
     values[1] = data(9 * MIB)
     graph, result = build(values, True)
-    assert graph.run(id=name, resume=True).result(result) == list(map(found, values))
-    assert len(blocks[0]) == 6
-    assert [client.node(name, f"inspect[{index}]").get("revision", 1) for index in (0, 1)] == [1, 2]
+    run = graph.run(id=name, resume=True)
+    assert run.result(result) == list(map(found, values))
+    assert (len(blocks[0]), run.plan["runs"]) == (6, 2), "one item and the last call"
 
 
 def test_an_upload_continues_through_a_leader_kill(secure_cluster, blocks):

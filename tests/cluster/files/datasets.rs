@@ -78,12 +78,13 @@ fn nodes_get_only_their_local_inputs_and_a_revision_repeats_the_readers_of_chang
 #[test]
 fn a_schedule_runs_with_the_local_inputs_that_were_applied_and_a_lost_one_can_be_sent_again() {
     let (shared, project) = (Scratch::new(), project());
-    let cluster = with_store(&shared, "", "allow_shell = true").queens(1).start();
+    let cluster = with_store(&shared, "", "allow_shell = true").start();
     project.write("check.sh", "exit 0");
     let file = project.write("s.yaml", "{id: s, cron: '0 0 29 2 *', graph: g.yaml}");
     let _ = run(&cluster, &["schedule", "apply", utf8(&file)]).exits(0);
     let namespace = get(&cluster, "/v1/store")["namespace"].as_str().expect("an id").to_owned();
     fs::remove_file(shared.path(&format!("store/{namespace}/graphs/1/files/0-0-0/2"))).expect("the last block");
+    assert_eq!(get(&cluster, "/v1/store/adopt")["lost_datasets"], 1);
 
     let graph = run(&cluster, &["schedule", "trigger", "s", "--json"]).exits(0).json()["graph"].clone();
     let graph = graph.as_str().expect("an id");
@@ -98,7 +99,7 @@ fn a_schedule_runs_with_the_local_inputs_that_were_applied_and_a_lost_one_can_be
 #[test]
 fn a_local_input_that_cannot_be_sent_is_refused_with_the_cause() {
     let (shared, project) = (Scratch::new(), project());
-    let cluster = with_store(&shared, "", "allow_shell = true").queens(1).start();
+    let cluster = with_store(&shared, "", "allow_shell = true").start();
     fs::File::create(project.path("sparse")).and_then(|file| file.set_len(1 << 39)).expect("a sparse file");
     for (fields, words) in [
         ("nodes: {a: {run: x, inputs: ./sparse}}", "it has 512.0 GiB, but `limits.dataset_bytes` on the queens allows"),

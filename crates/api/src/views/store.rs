@@ -43,6 +43,9 @@ pub struct Adoption {
     pub seen_by: Vec<String>,
     /// The number of graphs whose outputs the leader's store lacks.
     pub lost_graphs: u64,
+    /// The number of datasets that the leader's store lacks, wholly or in part.
+    #[serde(default)]
+    pub lost_datasets: u64,
     /// The number of kept automatic backups that the leader does not find.
     pub lost_backups: u64,
     /// Whether the leader does not find the current archive, which would be given up.

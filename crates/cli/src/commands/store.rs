@@ -4,7 +4,7 @@ mod adopt;
 mod prune;
 
 use antfarm_client::api::StoreStatus;
-use antfarm_client::views::StoreView;
+use antfarm_client::views::{Datasets, StoreView};
 use clap::{Args, Subcommand};
 
 use crate::cli::Global;
@@ -42,7 +42,9 @@ impl Store {
         connection::with(global, async |client| match &self.command {
             Command::Status(Status) => {
                 let store = client.check_store().await?;
-                console.result(&store, || summary(&store))?;
+                // A cluster that takes no datasets has no such line.
+                let datasets = if console.json() { None } else { client.datasets().await.ok() };
+                console.result(&store, || summary(&store, datasets.as_ref()))?;
                 console.hint(advice(&store));
                 Ok(Exit::Done)
             }
@@ -52,7 +54,7 @@ impl Store {
     }
 }
 
-fn summary(store: &StoreView) -> String {
+fn summary(store: &StoreView, datasets: Option<&Datasets>) -> String {
     let (total, limit) = (words::bytes(store.bundle_bytes), words::bytes(store.bundle_limit_bytes));
     let mut fields = vec![("store", or_dash(store.url.as_ref())), ("status", phrase(&store.status))];
     if store.status() != StoreStatus::Same && !store.detail.is_empty() {
@@ -60,6 +62,10 @@ fn summary(store: &StoreView) -> String {
     }
     fields.push(("namespace", or_dash(store.namespace.as_ref())));
     fields.push(("bundles", format!("{}, {total}; each may have {limit}", store.bundles)));
+    if let Some(Datasets { count, bytes, limit_bytes, .. }) = datasets {
+        let (total, limit) = (words::bytes(*bytes), words::bytes(*limit_bytes));
+        fields.push(("datasets", format!("{count}, {total}; each may have {limit}")));
+    }
     let mut table = Table::new(&["forager", "status", "detail"]);
     for forager in &store.foragers {
         table.row([forager.name.clone(), phrase(&forager.status), forager.detail.clone()]);
@@ -125,7 +131,7 @@ mod tests {
             f1       ok                       s3://farm
             f2       not the cluster's store  s3://other
         "]]
-        .assert_eq(&summary(&store));
+        .assert_eq(&summary(&store, None));
         assert!(advice(&store).contains("[store]"));
     }
 }

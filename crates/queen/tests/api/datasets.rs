@@ -105,7 +105,7 @@ async fn a_new_leader_takes_the_remaining_blocks_and_only_those_that_match() {
 #[tokio::test(start_paused = true)]
 async fn the_blocks_of_a_client_that_died_are_deleted_and_those_of_a_graph_go_with_it() {
     let (backend, used, abandoned) = (MemoryBackend::default(), Sample::new(1), Sample::new(2));
-    let cluster = with_store(1, &backend, &[("backup.interval", "0s")]).await;
+    let cluster = with_store(1, &backend, &[]).await;
     used.send_all(&cluster).await;
     used.submit(&cluster).await;
     abandoned.missing(&cluster, 1).await;
@@ -126,7 +126,7 @@ async fn the_blocks_of_a_client_that_died_are_deleted_and_those_of_a_graph_go_wi
 #[tokio::test(start_paused = true)]
 async fn a_backup_keeps_the_dataset_of_a_removed_graph_and_a_prune_keeps_that_of_a_restored_one() {
     let (backend, sample) = (MemoryBackend::default(), Sample::new(1));
-    let mut cluster = with_store(1, &backend, &[("backup.interval", "1m"), ("backup.keep", "100")]).await;
+    let mut cluster = with_store(1, &backend, &[("backup.every", "1m"), ("backup.keep", "100")]).await;
     sample.send_all(&cluster).await;
     sample.submit(&cluster).await;
     let old = marker(&cluster).await.namespace;

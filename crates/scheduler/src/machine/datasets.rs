@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use antfarm_model::{ContentDigest, DatasetInput, GraphNo, NodeNo};
+use antfarm_model::{ContentDigest, DatasetInput, GraphNo, NodeNo, Outputs};
 
 use super::State;
 use crate::levels::Rule;
@@ -26,6 +26,12 @@ impl State {
     pub fn dataset_totals(&self) -> (usize, u64) {
         let all = &self.core.files.datasets;
         (all.len(), all.iter().map(|(_, record)| record.bytes).fold(0, u64::saturating_add))
+    }
+
+    /// The objects of each dataset that is complete.
+    #[doc(hidden)]
+    pub fn complete_datasets(&self) -> impl Iterator<Item = Outputs> {
+        self.core.files.datasets.iter().filter_map(|(digest, record)| record.outputs(*digest))
     }
 
     /// The datasets that a bundle lists, in order.

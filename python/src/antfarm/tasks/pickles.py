@@ -106,7 +106,8 @@ class Pickled(BasePickler):  # type: ignore[misc]  # cloudpickle has no annotati
         stream = [memoryview(piece).cast("B") for piece in self.stream if piece]
         sizes = [sum(map(len, stream)), *map(len, self.parts)]
         header = struct.pack(f"<{len(sizes) + 1}Q", len(sizes), *sizes)
-        yield from (header, *stream)
+        yield header
+        yield from stream
         offset = len(header) + sizes[0]
         for part in self.parts:
             yield from (bytes(-offset % ALIGNMENT), part)

@@ -50,9 +50,10 @@ impl Adopt {
 }
 
 fn describe(adoption: &Adoption) -> String {
-    let Adoption { seen_by, lost_graphs, lost_backups, loses_archive, regains_archive, .. } = adoption;
+    let Adoption { seen_by, lost_graphs, lost_datasets, lost_backups, loses_archive, regains_archive, .. } = adoption;
     let lost = [
         (*lost_graphs > 0).then(|| format!("the outputs of {}", count(*lost_graphs, "graph"))),
+        (*lost_datasets > 0).then(|| count(*lost_datasets, "dataset")),
         (*lost_backups > 0).then(|| count(*lost_backups, "automatic backup")),
         loses_archive.then(|| "the archive".to_owned()),
     ];

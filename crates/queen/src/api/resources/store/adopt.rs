@@ -42,6 +42,7 @@ pub(crate) async fn preview(api: Api, _: NoQuery) -> Result<Json<Adoption>, Prob
     Ok(Json(view!(Adoption {
         seen_by: api.others_with_the_store().await,
         lost_graphs: api.lost_graphs().await?,
+        lost_datasets: api.lost_datasets().await?,
         lost_backups: api.lost_backups().await?,
         loses_archive: moves.iter().any(|it| it.from.is_some()),
         regains_archive: moves.iter().any(|it| it.to.is_some()),
@@ -105,7 +106,7 @@ impl Api {
         if self.shared.verify_store().await.is_some() || store.heartbeat(namespace).await?.is_none() {
             return Ok(());
         }
-        if moves.iter().all(|it| it.from.is_none()) && self.lost_graphs().await? == 0 {
+        if moves.iter().all(|it| it.from.is_none()) && self.lost_graphs().await? + self.lost_datasets().await? == 0 {
             return Ok(());
         }
         let detail = format!(
@@ -157,6 +158,15 @@ impl Api {
         let found: Vec<_> = stream::iter(checks).buffer_unordered(CONCURRENT_LISTS).try_collect().await?;
         lost.extend(found.into_iter().flatten());
         Ok(lost.len() as u64)
+    }
+
+    /// The number of complete datasets of which the store lacks an object.
+    async fn lost_datasets(&self) -> Result<u64, Problem> {
+        let Some(store) = self.shared.store.get() else { return Ok(0) };
+        let all: Vec<_> = self.shared.replica.read(|state| state.complete_datasets().collect());
+        let checks: Vec<_> = all.into_iter().map(|it| store.has_outputs(it.key, it.bytes).boxed()).collect();
+        let found: Vec<bool> = stream::iter(checks).buffer_unordered(CONCURRENT_LISTS).try_collect().await?;
+        Ok(found.into_iter().filter(|is_whole| !is_whole).count() as u64)
     }
 
     async fn lost_backups(&self) -> Result<u64, Problem> {

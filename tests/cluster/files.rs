@@ -7,6 +7,7 @@ mod bundles;
 mod cache;
 mod cancel;
 mod commands;
+mod datasets;
 mod gateway;
 mod history;
 mod isolation;

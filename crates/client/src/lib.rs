@@ -14,6 +14,7 @@ mod bundles;
 mod client;
 mod compat;
 mod connect;
+mod datasets;
 mod diagnostics;
 mod drills;
 mod error;

@@ -64,6 +64,8 @@ pub use files::{
     MAX_BUNDLE_BYTES, MAX_FILE_PATTERNS, MAX_INPUTS, Namespace, NodeFiles, ObjectKey, Outputs, StoreMarker,
 };
 #[doc(hidden)]
+pub use files::{DATASETS_FILE, DEFAULT_DATASET_BYTES, DatasetInput, MAX_DATASETS};
+#[doc(hidden)]
 pub use flow::{Action, Approval, NodeCondition, NodeOptions, OnCancel, RunOptions, SubGraph};
 pub use graph::{Args, Dependency, GivenParams, GraphDefinition, NodeDefinition, OnDeadline, OnFailure, Reference};
 pub use ids::{Epoch, Fence, ForagerNo, GraphNo, Incarnation, InvalidName, LogIndex, MemberId, Name, NodeNo, ToolNo};

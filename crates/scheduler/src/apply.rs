@@ -10,6 +10,7 @@ mod cancel_graph;
 mod children;
 mod conditions;
 mod configure;
+mod datasets;
 mod decide;
 mod define_tool;
 mod draft;

@@ -3,6 +3,7 @@
 mod access;
 mod archive;
 mod blockers;
+mod datasets;
 mod drill;
 mod files;
 mod foragers;

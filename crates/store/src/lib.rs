@@ -8,6 +8,7 @@ mod backend;
 mod backups;
 mod cache;
 mod config;
+mod dataset;
 mod download;
 mod error;
 #[cfg(test)]
@@ -39,6 +40,8 @@ pub use backups::{BackupId, BackupReceipt, ListedBackup, Receipt};
 pub use cache::{Access, Returned};
 pub use cache::{Cache, Space};
 pub use config::{ConfigError, StoreConfig};
+#[doc(hidden)]
+pub use dataset::{Blocks, LocalFiles};
 pub use download::{DownloadError, Source};
 pub use error::{ReadError, StoreError};
 pub use heartbeat::Heartbeat;

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use antfarm_files::{Bundle, PlaceError, Placer};
-use antfarm_model::{Attacher, Name};
+use antfarm_model::{Attacher, DatasetInput, Name};
 use antfarm_protocol::session::{Failure, Files};
 use antfarm_protocol::{AttemptRef, FailureKind, InputSource, InputsRead};
 use antfarm_store::{Access, DownloadError, Source};
@@ -132,7 +132,9 @@ async fn place_inputs(
     meter: &Meter,
 ) -> Result<u64, StagingError> {
     let is_attachment = |source: &Source| {
-        target.has_attachments && source.path.as_ref().is_some_and(|path| Attacher::of(path.as_str()).is_some())
+        let is_dataset = source.place.as_ref().is_some_and(|place| DatasetInput::named(place.as_str()).is_some());
+        target.has_attachments
+            && (is_dataset || source.path.as_ref().is_some_and(|it| Attacher::of(it.as_str()).is_some()))
     };
     let (attached, declared): (Vec<_>, Vec<_>) =
         read_sources(context, attempt).await?.into_iter().partition(is_attachment);
@@ -187,6 +189,9 @@ impl StagingError {
             Self::Inputs(error) => error.is_permanent(),
         };
         let remedy = self.producer_to_rerun().map(|producer| {
+            if producer.starts_with(DatasetInput::PREFIX) {
+                return "; it is a local input, so submit the graph again to send it, and then retry".to_owned();
+            }
             let node = producer.split_once('[').map_or(producer, |(node, _)| node);
             format!("; to produce them again, run `antfarm graph retry {graph} --from {node}`")
         });

@@ -7,6 +7,7 @@
 mod args;
 pub(super) mod control;
 mod cycles;
+mod datasets;
 mod declared;
 pub(super) mod files;
 mod inputs;
@@ -36,6 +37,7 @@ use crate::{
     Resources, SecretNames, Span,
 };
 use args::ArgsCompiler;
+pub use datasets::replace_local_paths;
 use declared::Declarations;
 pub use files::declared_files;
 pub(super) use files::no_bundle;

@@ -4,6 +4,7 @@ pub(crate) mod archive;
 pub(crate) mod bundles;
 pub(crate) mod cluster;
 pub(crate) mod dashboard;
+pub(crate) mod datasets;
 pub(crate) mod drills;
 pub(crate) mod events;
 pub(crate) mod foragers;

@@ -3,7 +3,7 @@
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 
-use antfarm_model::{Attacher, FilePath, ForagerNo, NodeNo, attachments_in};
+use antfarm_model::{Attacher, DatasetInput, FilePath, ForagerNo, NodeNo, attachments_in};
 use antfarm_protocol::session::{Files, Task};
 use antfarm_protocol::{InputSource, InputsPage, InputsRead};
 use antfarm_scheduler::{AttemptId, GraphRecord, PlacedInput, Shape, State};
@@ -11,7 +11,7 @@ use antfarm_scheduler::{AttemptId, GraphRecord, PlacedInput, Shape, State};
 use super::assignment::argument_limit;
 use super::convert;
 
-/// The cursor of an attempt's first attachment. Those of its declared inputs are lower.
+/// The cursor of an attempt's first dataset or attachment. Those of its inputs from other nodes are lower.
 const FIRST_ATTACHMENT: u64 = 1 << 52;
 
 /// The maximum number of lists of attachments that are kept from one page to the next.
@@ -22,9 +22,11 @@ pub(super) fn of_node(state: &State, shape: &Shape, node: NodeNo, args: &str) ->
     let (bundle, files, launch) = (shape.bundle(), shape.files(node), &shape.options(node).launch);
     let outputs = files.map(|files| files.outputs.clone()).unwrap_or_default();
     let has_attachments = launch.attachments && attachments_in(args).next().is_some();
+    let has_datasets = !shape.options(node).datasets.is_empty()
+        || (launch.attachments && DatasetInput::names_in(args).any(|name| state.named_dataset(shape, name).is_some()));
     (bundle.is_some() || files.is_some() || launch.keeps_files() || has_attachments).then(|| Files {
         bundle,
-        has_inputs: has_attachments || files.is_some_and(|files| !files.inputs.is_empty()),
+        has_inputs: has_attachments || has_datasets || files.is_some_and(|files| !files.inputs.is_empty()),
         namespace: state.namespace().filter(|_| launch.keeps_files() || !outputs.is_empty()),
         outputs,
     })
@@ -46,7 +48,7 @@ pub(super) fn refuse_attachments(graph: &GraphRecord, task: &Task) -> Result<(),
     .into())
 }
 
-/// Lists the inputs of attempts: the declared ones, and then the attachments that the arguments name.
+/// Lists the inputs of attempts: the declared ones, and then the attachments and datasets that the arguments name.
 #[derive(Default)]
 pub(super) struct InputLists {
     /// The names in the arguments of the attempts that have further pages, which saves rendering those again.
@@ -62,18 +64,21 @@ impl InputLists {
         let (mut sources, mut next) = (Vec::new(), None);
         if from < FIRST_ATTACHMENT {
             let (placed, after) = graph.inputs(attempt.node, from, InputsPage::MAX_SOURCES);
-            let source =
-                |PlacedInput { producer, outputs, path, place }| InputSource { producer, outputs, path, place };
             (sources, next) = (placed.into_iter().map(source).collect(), after);
         }
-        if next.is_none() && graph.shape().options(attempt.node).launch.attachments {
+        let (shape, options) = (graph.shape(), graph.shape().options(attempt.node));
+        if next.is_none() && (options.launch.attachments || !options.datasets.is_empty()) {
             self.unfinished.retain(|(of, _)| state.holder(of).is_some());
             let kept = self.unfinished.iter().position(|(of, _)| *of == id).and_then(|at| self.unfinished.remove(at));
             let names = kept.map_or_else(|| attachments_of(state, graph, id), |(_, names)| names);
-            let first = usize::try_from(from.saturating_sub(FIRST_ATTACHMENT)).unwrap_or(usize::MAX).min(names.len());
-            let end = names.len().min(first + InputsPage::MAX_SOURCES - sources.len());
-            sources.extend(names[first..end].iter().filter_map(|name| source_of(graph, name)));
-            if end < names.len() {
+            let count = options.datasets.len() + names.len();
+            let first = usize::try_from(from.saturating_sub(FIRST_ATTACHMENT)).unwrap_or(usize::MAX).min(count);
+            let end = count.min(first + InputsPage::MAX_SOURCES - sources.len());
+            sources.extend((first..end).filter_map(|at| match options.datasets.get(at) {
+                Some(input) => Some(source(state.dataset_input(shape, input.clone()))),
+                None => source_of(state, graph, &names[at - options.datasets.len()]),
+            }));
+            if end < count {
                 next = Some(FIRST_ATTACHMENT + end as u64);
                 self.unfinished.truncate(MAX_LISTS - 1);
                 self.unfinished.push_front((id, names));
@@ -85,15 +90,26 @@ impl InputLists {
 
 /// The distinct names in an attempt's arguments.
 fn attachments_of(state: &State, graph: &GraphRecord, AttemptId { instance, .. }: AttemptId) -> Vec<FilePath> {
+    if !graph.shape().options(instance.node).launch.attachments {
+        return Vec::new();
+    }
     // The attempt was assigned, so its arguments can be rendered.
     let args = graph.arguments_within(instance.node, Some(instance.index), argument_limit(state)).unwrap_or_default();
-    let names: BTreeSet<&str> = attachments_in(&args).map(|(_, name)| name).collect();
+    let names: BTreeSet<&str> =
+        attachments_in(&args).map(|(_, name)| name).chain(DatasetInput::names_in(&args)).collect();
     names.into_iter().filter_map(|name| FilePath::new(name).ok()).collect()
 }
 
-/// `None` if no attempt of this graph has such files. The name is then an ordinary string, such as a parameter.
-fn source_of(graph: &GraphRecord, name: &FilePath) -> Option<InputSource> {
+/// `None` if this graph has no such files. The name is then an ordinary string, such as a parameter.
+fn source_of(state: &State, graph: &GraphRecord, name: &FilePath) -> Option<InputSource> {
+    if let Some(dataset) = state.named_dataset(graph.shape(), name.as_str()) {
+        return Some(source(dataset));
+    }
     let (id, outputs) = graph.attached_by(Attacher::of(name.as_str())?)?;
     let producer = graph.instance_name(id.node, id.index);
     Some(InputSource { producer, outputs: Some(outputs), path: Some(name.clone()), place: None })
+}
+
+fn source(PlacedInput { producer, outputs, path, place }: PlacedInput) -> InputSource {
+    InputSource { producer, outputs, path, place }
 }

@@ -21,7 +21,7 @@ const WITH_FILES: &str = "{id: g, files: [fit.py], nodes: {a: {tool: echo}}}";
 const WITH_OUTPUTS: &str = "{id: g, nodes: {a: {tool: echo, outputs: [out]}}}";
 
 /// An archive with one entry, whose name is not checked.
-fn archive_of(name: &str, entry_type: EntryType, content: &[u8]) -> Vec<u8> {
+pub(crate) fn archive_of(name: &str, entry_type: EntryType, content: &[u8]) -> Vec<u8> {
     let mut header = Header::new_gnu();
     header.as_old_mut().name[..name.len()].copy_from_slice(name.as_bytes());
     header.set_entry_type(entry_type);

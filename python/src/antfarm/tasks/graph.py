@@ -104,7 +104,7 @@ class Graph:
             if client or id or resume or options or timeout is not None:
                 raise GraphError("local=True starts a new run on its own cluster, and takes no id, client or timeout")
             return self._run_here(params).wait(check=check, progress=False)
-        run, start = self._starter(params, id, client, resume, options)
+        run, start = self._starter(params, id, client, resume, options, progress)
         with run.cancel_on_interrupt():
             start()
             return run.wait(timeout=timeout, check=check, progress=progress, logs=logs)
@@ -156,7 +156,13 @@ class Graph:
         return run
 
     def _starter(
-        self, params: Params, id: str | None, client: Client | None, resume: bool, options: ResumeOptions
+        self,
+        params: Params,
+        id: str | None,
+        client: Client | None,
+        resume: bool,
+        options: ResumeOptions,
+        progress: bool | None = None,
     ) -> tuple[Run, Callable[[], None]]:
         read(options, ResumeOptions)
         if (resume and id is None) or (options and not resume):
@@ -167,6 +173,7 @@ class Graph:
             with suppress(NotFoundError):
                 earlier = client.graph(id)
         submission = self._prepare(params, earlier)
+        submission.progress = progress
         run = submission.new_run(id, self._connect(client))
         if earlier is None or earlier.get("finished_at") is None:
             return run, partial(submission.submit, run)

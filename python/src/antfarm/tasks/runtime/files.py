@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import Any
 
 from ..errors import GraphError
-from ..values import INPUTS, OUTPUTS, is_attachment
+from ..values import DATASET, INPUTS, OUTPUTS, is_attachment
 
 
 class Inputs:
@@ -32,6 +32,8 @@ class Inputs:
     def find(self, file: dict[str, Any]) -> Path:
         if is_attachment(file["id"]):
             return self.attachment(file)
+        if file["id"].startswith(DATASET):
+            return self.dataset(file)
         if "node" not in file:
             # The bundle outlives the attempt, so the task gets a copy that it may change.
             target = Path(self.directory, INPUTS, file["id"], file["name"])
@@ -49,6 +51,14 @@ class Inputs:
         # Attachments arrive read-only, but a task may change a Path. The forager notices if it does.
         for one in (path, *path.rglob("*")) if "name" in file else ():
             one.chmod(one.stat().st_mode | stat.S_IWUSR)
+        return path
+
+    def dataset(self, file: dict[str, Any]) -> Path:
+        """A large argument of the caller arrives like an attachment."""
+        path = Path(self.directory, file["id"], file["name"])
+        if not path.exists():
+            raise GraphError(f"the large argument {file['name']!r} was not sent with this graph")
+        self.local_copies[path] = status_of(self.attachment(file))
         return path
 
     @cached_property

@@ -90,8 +90,8 @@ fn an_invalid_input_is_refused_with_its_cause() {
         4:24: nodes.c.inputs[0]: "*.csv": an input names one file or directory, not a glob
         4:24: nodes.c.inputs[0]: "shard[3]" is not an instance: the array's last index is 2
         4:24: nodes.c.inputs[0]: "each[0]" may not exist, because the node has for_each; refer to each#/0
-        4:24: nodes.c.inputs[0]: "/a" must start with a node's name, as in fetch/rows.txt
-        4:28: nodes.c.inputs[1]: "../a" must start with a node's name, as in fetch/rows.txt
+        4:24: nodes.c.inputs[0]: "/a" needs a place in the working directory, as in {data: "/a"}
+        4:28: nodes.c.inputs[1]: "../a" needs a place in the working directory, as in {data: "../a"}
         4:24: nodes.c.inputs[0]: "../x": the path must not contain `..`
         4:24: nodes.c.inputs["/etc/x"]: "/etc/x": the path must be relative, not absolute
         4:35: nodes.c.inputs["../x"]: "../x": the path must not contain `..`

@@ -19,6 +19,7 @@ from antfarm.errors import ConfigurationError, ProtocolError
 T = TypeVar("T")
 
 MAX_RESPONSE_BYTES = 256 << 20
+WRITE_BYTES = 256 << 10
 MAX_IDLE_CONNECTIONS = 64
 BALANCER_TRIES = 3
 PROBE_INTERVAL_SECONDS = 0.5
@@ -95,9 +96,13 @@ class Transport:
     def _open(self, pool: httpx.Client, server: str, request: Request, timeout: float) -> Iterator[httpx.Response]:
         if self._pool.is_closed:
             raise ConfigurationError("the client is closed; use it inside its `with` block")
+        content: bytes | Iterator[bytes] = request.body
+        headers = request.headers
+        if len(request.body) > WRITE_BYTES:
+            content, headers = _in_pieces(request.body), {**headers, "Content-Length": str(len(request.body))}
         try:
             with pool.stream(
-                request.method, server + request.target, content=request.body, headers=request.headers, timeout=timeout
+                request.method, server + request.target, content=content, headers=headers, timeout=timeout
             ) as response:
                 self.has_responded = True
                 yield response
@@ -121,6 +126,12 @@ def in_thread(work: Callable[[], T]) -> Future[T]:
 
     threading.Thread(target=run, name="antfarm-request", daemon=True).start()
     return future
+
+
+def _in_pieces(body: bytes) -> Iterator[bytes]:
+    """httpx would copy a whole body, and keep it in a reference cycle until the next garbage collection."""
+    for offset in range(0, len(body), WRITE_BYTES):
+        yield body[offset : offset + WRITE_BYTES]
 
 
 def _read(server: str, request: Request, response: httpx.Response) -> Response:

@@ -5,6 +5,8 @@ mod archive;
 pub(super) mod attachments;
 mod backups;
 mod copies;
+#[cfg(test)]
+mod datasets;
 mod directory;
 mod faults;
 mod garbage;

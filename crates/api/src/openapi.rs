@@ -222,7 +222,7 @@ fn schedule_body<'a, 'b>(op: &'a mut Builder<'b>) -> &'a mut Builder<'b> {
     op.body_as(JSON, &schedule).body_as("application/yaml", &schedule)
 }
 
-/// The schema of a manifest in a request, where the name is optional and unknown fields are forbidden.
+/// The schema of a dataset's listing.
 fn listing_schema() -> Value {
     let (digest, text) = (json!({"type": "string", "pattern": "^[0-9a-f]{64}$"}), json!({"type": "string"}));
     let number = json!({"type": "integer", "minimum": 0});
@@ -243,6 +243,7 @@ fn listing_schema() -> Value {
     }))
 }
 
+/// The schema of a manifest in a request, where the name is optional and unknown fields are forbidden.
 fn manifest_body() -> Value {
     let mut schema = json!(<views::ToolDefinition as utoipa::PartialSchema>::schema());
     schema["required"].as_array_mut().expect("a manifest has required fields").retain(|field| field != "name");

@@ -47,7 +47,7 @@ fn a_name_follows_its_item_through_a_revision_and_ends_with_its_result() {
     let [(removed, first), (kept, second)] = ["each[0]", "each[1]"].map(|instance| attach(p, instance));
     p.revise(&format!("nodes: {{new: {{tool: work}}, {}}}", nodes("[2]")));
     let found = [first, second].map(|attacher| Some(p.graph().attached_by(attacher)?.0));
-    assert_eq!(found, [None, Some(p.cluster.id("g", "each[0]"))]);
+    assert_eq!(found, [None, Some(p.cluster.id("g", "each"))]);
     assert_eq!([removed, kept].map(|attempt| p.cluster.state.may_need(&key(attempt))), [false, true]);
     p.succeed("new", "0").retry(Some("each"));
     attach(p, "each[0]");

@@ -54,8 +54,9 @@ def worker(bundle, **variables):
         os.close(request_in)
         os.close(reply_out)
 
-        def call(name, *args, **env):
+        def call(name, *args, attach=None, **env):
             request = {"id": 7, "args": [name, args], "dir": str(bundle.parent), "env": env}
+            request |= {"attach": attach} if attach else {}
             print(json.dumps(request), file=requests, flush=True)
             reply = next(reply for reply in map(json.loads, replies) if reply != {"ready": True})
             assert reply.pop("id") == 7

@@ -162,6 +162,7 @@ def misbehave(how):
         "hidden path": lambda: {1: Path("made").write_text("x") and Path("made")},
         "tuple": lambda: (1,),
         "secret": lambda: {os.environ["KEY"]},
+        "stored secret": lambda: {bytes(100_000), os.environ["KEY"]},
         "large pickle": lambda: bytes(1 << 20),
         "path": lambda: Path(__file__),
         "large": lambda: "x" * 100_000,

@@ -65,6 +65,8 @@ def test_a_secret_cannot_leave_in_a_pickled_result(tmp_path):
     graph.save(tmp_path / "g.yaml")
     with worker(tmp_path / "g.files", KEY="not for results") as call:
         assert "the set contains a secret" in call("steps:misbehave", "secret")["error"]
+        assert "the set contains a secret" in call("steps:misbehave", "stored secret", attach=".attached-")["error"]
+        assert "@file" in call("steps:misbehave", "large pickle", attach=".attached-")["result"]
 
 
 @pytest.mark.parametrize("leftover", ["thread", "process"])

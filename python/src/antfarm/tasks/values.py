@@ -238,7 +238,7 @@ def may_hold_pickle(value: Any) -> bool:
     return type(value) is dict and value.get(TAG) in (PICKLE, JSON)
 
 
-def refuse_secrets(data: bytes, kind: str) -> None:
+def refuse_secrets(data: bytes | bytearray, kind: str) -> None:
     """The forager masks secrets only in the text of a result."""
     if any(secret in data for secret in attempt.secrets):
         raise UnsupportedValue(f"the {kind} contains a secret, which cannot be masked in a pickle or in the store")

@@ -127,7 +127,8 @@ class ResultEncoder(Encoder):
             return super().place_pickle(pickled)
         if not can_store:
             raise UnsupportedValue(f"its pickle has {pickled.size} bytes, {NO_ATTACHMENTS}")
-        refuse_secrets(pickled.parts[0].obj, pickled.kind.__qualname__)
+        for piece in pickled.stream:  # The pickler never splits a string between two pieces.
+            refuse_secrets(piece, pickled.kind.__qualname__)
         # The idempotency keys of a `map` follow its items, so equal names must mean the same item in every attempt.
         target, file = self.new_file(
             identity_of([instance_name().encode()] if self.is_whole else pickled.chunks()), PICKLE

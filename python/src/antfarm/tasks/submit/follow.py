@@ -20,6 +20,8 @@ LISTED_STATES: tuple[views.InstanceState, ...] = ("running", "failed", "succeede
 FINAL_STATES: tuple[views.InstanceState, ...] = ("succeeded", "failed", "expired", "skipped", "cancelled")
 # Each log takes a request, so a large map would otherwise delay the end of `run()`.
 MAX_LOGS = 2000
+# Events can arrive faster than the logs of all running attempts can be read, so those reads have a pause between them.
+PAUSE_SECONDS = 0.5
 
 
 class Change(NamedTuple):
@@ -81,13 +83,22 @@ class Logs:
 
     def follow(self, deadline: float) -> Generator[None, None, None]:
         """Yields after each round of reads."""
+        due = -math.inf
         with closing(changes(self.client, self.graph, deadline)) as stream:
             for batch in stream:
                 for change in batch:
                     self.note(change)
-                for attempt, log in list(self.open.items()):
-                    self.read(*attempt, log)
+                is_due = monotonic() >= due
+                self.read_open(only_ended=not is_due)
+                if is_due:
+                    due = monotonic() + PAUSE_SECONDS
                 yield
+        self.read_open(only_ended=False)
+
+    def read_open(self, *, only_ended: bool) -> None:
+        for attempt, log in list(self.open.items()):
+            if log.has_ended or not only_ended:
+                self.read(*attempt, log)
 
     def note(self, change: Change) -> None:
         if change.fence is None and change.state in LISTED_STATES and len(self.seen) <= MAX_LOGS:

@@ -4,11 +4,13 @@ import asyncio
 import dataclasses
 import functools
 import os
+import statistics
 import subprocess
 import sys
 import threading
 import time
 
+import numpy as np
 import pytest
 from clusters import PATIENCE_SECONDS
 from scripts import command, python, write
@@ -56,6 +58,14 @@ def test_each_call_of_a_closure_has_what_it_captured_at_that_time():
     found, loads = graph.run().result([found, loads])
     assert (factor, found) == (2, [[3, 4], [5, "top"], [6, 8], [10, "top"]])
     assert len({pid for pid, _ in loads}) == len({time for _, time in loads}) < 20
+
+
+def test_a_function_of_a_library_runs_from_the_installation_of_the_forager(tmp_path):
+    with Graph("library") as graph:
+        found = [task(np.median)([1, 2, 6]), task(statistics.mean)([1, 2, 6])]
+    graph.save(tmp_path / "g.yaml")
+    assert not (tmp_path / "g.files/src").exists()
+    assert graph.run().result(found) == [2, 3]
 
 
 def test_a_local_run_calls_the_tasks_in_this_thread_with_the_conversions_of_a_cluster(tmp_path, monkeypatch):

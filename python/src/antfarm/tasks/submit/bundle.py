@@ -23,9 +23,10 @@ from typing import Any, NamedTuple
 from ..build.contents import Contents, Entry, read_tree
 from ..build.large import Content
 from ..build.scope import Call
+from ..build.task import Step, step_in
 from ..errors import GraphError, UnsupportedValue, warn_caller
 from ..hints import AS_IT_IS
-from ..names import main_name
+from ..names import find, main_name
 from . import dependencies, package_data
 from .datasets import unchanged
 from .environment import Env, settings_for_workers
@@ -59,7 +60,10 @@ class Bundle:
         secrets: Iterable[str],
     ) -> None:
         described = describe_calls(calls, contents)
-        sources = Sources(contents.task_modules, contents.class_modules)
+        declaring = {
+            module for module, name in contents.definitions if isinstance(step_in(find(f"{module}:{name}")), Step)
+        }
+        sources = Sources(contents.task_modules, contents.class_modules, declaring)
         sources.check_guard()
         code = {f"src/{sources.path(name)}": file.read_bytes() for name, file in sources.files.items()}
         for pattern in (*RUNTIME, "client/*.py") if any(map(USES_CLIENT.search, code.values())) else RUNTIME:

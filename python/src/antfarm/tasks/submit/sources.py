@@ -7,7 +7,7 @@ import os
 import sys
 import sysconfig
 import traceback
-from collections.abc import Iterable, Iterator
+from collections.abc import Container, Iterable, Iterator
 from functools import lru_cache
 from importlib.machinery import EXTENSION_SUFFIXES, PathFinder
 from importlib.util import find_spec, resolve_name
@@ -25,11 +25,15 @@ class Sources:
     A module is local unless it is in the standard library or in site-packages, or its package has compiled code.
     """
 
-    def __init__(self, task_modules: Iterable[str], class_modules: Iterable[str]) -> None:
+    def __init__(self, task_modules: Iterable[str], class_modules: Iterable[str], declaring: Container[str]) -> None:
+        """`declaring` are the modules that make their own functions tasks, unlike numpy in `task(numpy.mean)`."""
         self.files: dict[str, Path] = {}
         self.visited: set[str] = set()
         self.pending = list(class_modules)
-        own = [name for name in task_modules if not name.startswith("antfarm.")]
+        own: list[str] = []
+        for name in task_modules:
+            if not name.startswith("antfarm."):
+                (own if name in declaring or can_travel(name) else self.pending).append(name)
         if "__main__" in self.pending and "__main__" not in own and hasattr(sys.modules["__main__"], "__file__"):
             own.append("__main__")
         self.preload = [main_name() if name == "__main__" else name for name in own]
@@ -93,6 +97,14 @@ def locate(name: str) -> tuple[Path | None, list[str]]:
         spec = PathFinder.find_spec(last, locate(parent)[1]) if parent else find_spec(name)
         file, directories = (spec.origin, spec.submodule_search_locations) if spec else (None, None)
     return Path(file) if file and os.path.isfile(file) else None, list(directories or ())
+
+
+def can_travel(name: str) -> bool:
+    """A copy would hide the forager's own standard library, or a package's compiled code."""
+    top, file = name.partition(".")[0], locate(name)[0]
+    if top == "__main__" or file is None or not is_installed(file):
+        return True
+    return top not in sys.stdlib_module_names and not has_compiled_code(top)
 
 
 def is_module(path: Path) -> bool:

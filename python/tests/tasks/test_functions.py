@@ -3,6 +3,7 @@
 import asyncio
 import dataclasses
 import functools
+import operator
 import os
 import statistics
 import subprocess
@@ -66,6 +67,13 @@ def test_a_function_of_a_library_runs_from_the_installation_of_the_forager(tmp_p
     graph.save(tmp_path / "g.yaml")
     assert not (tmp_path / "g.files/src").exists()
     assert graph.run().result(found) == [2, 3]
+
+
+def test_a_built_in_without_a_signature_or_a_module_is_a_task():
+    with Graph("built-ins") as graph:
+        found = [task(max)(same([1, -2]), key=abs), task(int).map("12"), task(str.upper)("a")]
+        found.append(task(operator.itemgetter(1))("ab"))
+    assert graph.run().result(found) == [-2, [1, 2], "A", "b"]
 
 
 def test_a_local_run_calls_the_tasks_in_this_thread_with_the_conversions_of_a_cluster(tmp_path, monkeypatch):

@@ -26,9 +26,17 @@ def hints_of(definition: Any) -> dict[str, Any]:
     """The annotations of a function or class. A part that cannot be evaluated, as under TYPE_CHECKING, is Any."""
     hints: dict[str, Any] = {}
     for owner in reversed(definition.__mro__) if isinstance(definition, type) else [inspect.unwrap(definition)]:
-        known = {"Path": Path} | getattr(sys.modules.get(owner.__module__), "__dict__", {})
+        known = {"Path": Path} | getattr(sys.modules.get(getattr(owner, "__module__", "")), "__dict__", {})
         hints |= {name: evaluate(hint, known) for name, hint in inspect.get_annotations(owner).items()}
     return hints
+
+
+def signature_of(function: abc.Callable[..., Any]) -> inspect.Signature:
+    """A built-in such as `max` has no signature, and checks its arguments only when it is called."""
+    try:
+        return inspect.signature(function)
+    except ValueError:
+        return inspect.signature(lambda *args, **kwargs: None)
 
 
 def evaluate(hint: Any, known: dict[str, Any]) -> Any:

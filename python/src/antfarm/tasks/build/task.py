@@ -147,7 +147,7 @@ class Step(ABC, Generic[P, R]):
 
     @functools.cached_property
     def _signature(self) -> inspect.Signature:
-        return inspect.signature(self.function)
+        return hints.signature_of(self.function)
 
     def _with(self, options: dict[str, Any]) -> Self:
         other = object.__new__(type(self))

@@ -32,7 +32,7 @@ class Function:
     ) -> None:
         self.function, self.keeps_files, self.bundle, self.find = function, keeps_files, bundle, find
         self.title = getattr(function, "__name__", "task")
-        self.signature = inspect.signature(function)
+        self.signature = hints.signature_of(function)
         annotations = hints.hints_of.__wrapped__(function)  # The cache would keep closures alive.
         self.result_hint = annotations.get("return", tuple if taken_as == hints.IN_PARTS else Any)
         self.restored = {

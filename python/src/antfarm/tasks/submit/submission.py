@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import inspect
 import json
 import re
 import secrets
@@ -22,6 +21,7 @@ from ..build.options import PARAM_TYPES, ResumeOptions
 from ..build.scope import Scope
 from ..build.task import BUNDLE_DIRECTORY, COMMAND, is_declared_idempotent
 from ..errors import GraphError, GraphWarning
+from ..hints import signature_of
 from ..names import find_local
 from ..values import DATASET, FILE, TAG
 from . import datasets
@@ -305,7 +305,7 @@ def argument_sizes(nodes: dict[str, Any], functions: Mapping[str, Any]) -> Itera
         target, args, *kwargs = node["args"]
         function = functions[target.removesuffix("+")]
         args = [node["for_each"], *args[1:]] if "for_each" in node else args
-        for name, value in inspect.signature(function).bind_partial(*args, **dict(*kwargs)).arguments.items():
+        for name, value in signature_of(function).bind_partial(*args, **dict(*kwargs)).arguments.items():
             yield (
                 f"{getattr(function, '__name__', 'task')}(): argument {name}",
                 len(json.dumps(value, separators=(",", ":"))),

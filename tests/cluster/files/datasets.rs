@@ -60,6 +60,7 @@ fn nodes_get_only_their_local_inputs_and_a_revision_repeats_the_readers_of_chang
     let file = project.path("g.yaml");
     let submitted = run(&cluster, &["submit", "--wait", utf8(&file)]).exits(1);
     assert!(submitted.stderr.contains("and 2 local inputs (17.0 MiB)"), "{}", submitted.stderr);
+    assert!(submitted.stderr.contains("only the nodes that name them in inputs get them"), "{}", submitted.stderr);
     assert_eq!(results(&cluster, "g"), json!([BIG_BYTES.to_string(), ["1", "2"], "12"]));
     let shown = run(&cluster, &["graph", "show", "g"]).exits(0).stdout;
     assert!(shown.contains("3 files, 17.0 MiB"), "{shown}");
@@ -73,6 +74,9 @@ fn nodes_get_only_their_local_inputs_and_a_revision_repeats_the_readers_of_chang
         |node| get(&cluster, &format!("/v1/graphs/g/nodes/{node}/attempts"))["attempts"].as_array().map(Vec::len);
     assert_eq!(["big", "whole"].map(attempts), [Some(1), Some(2)]);
     assert_eq!(get(&cluster, "/v1/datasets")["count"], 3);
+
+    let small = "{id: h, files: parts, nodes: {a: {run: cat parts/a, inputs: ./parts/a}, b: {run: test -f parts/a}}}";
+    let _ = run(&cluster, &["submit", "--wait", utf8(&project.write("h.yaml", small))]).exits(0);
 }
 
 #[test]
@@ -101,7 +105,9 @@ fn a_local_input_that_cannot_be_sent_is_refused_with_the_cause() {
     let (shared, project) = (Scratch::new(), project());
     let cluster = with_store(&shared, "", "allow_shell = true").start();
     fs::File::create(project.path("sparse")).and_then(|file| file.set_len(1 << 39)).expect("a sparse file");
+    std::os::unix::fs::symlink("../check.sh", project.path("parts/link")).expect("a link");
     for (fields, words) in [
+        ("nodes: {a: {run: x, inputs: ./parts}}", "it leaves the directory"),
         ("nodes: {a: {run: x, inputs: ./sparse}}", "it has 512.0 GiB, but `limits.dataset_bytes` on the queens allows"),
         ("nodes: {a: {run: x, inputs: ./absent}}", "absent: No such file"),
         ("nodes: {a: {run: x, inputs: ../up}}", "needs a place"),

@@ -63,6 +63,9 @@ pub(crate) struct Packed {
     /// The warning about files that were left out.
     #[serde(skip)]
     ignored: Option<Fault>,
+    /// Whether `files` is too large with the local inputs that it selects, and so lacks them.
+    #[serde(skip)]
+    lacks_inputs: bool,
 }
 
 impl Selection {
@@ -107,28 +110,38 @@ impl Selection {
         })?;
         let sent: Vec<FilePath> = datasets.iter().filter_map(|it| FilePath::new(&it.path).ok()).collect();
         let digests = datasets.iter().map(|it| it.digest).collect();
-        let bundle =
-            Bundle::pack_with(&self.root, &self.patterns, limits.bundle, &sent, &digests).map_err(|error| {
-                let advice = if error.is_too_large() && limits.bundle >= MAX_BUNDLE_BYTES {
-                    format!("; {LARGE_DATA}")
-                } else if error.is_too_large() {
-                    format!("; {LARGE_DATA}, or raise `limits.bundle_bytes` on the queens")
-                } else {
-                    format!(" (in {})", std::path::absolute(&self.root).as_ref().unwrap_or(&self.root).display())
-                };
-                Fault { path: "files".to_owned(), position: None, message: escape::line(&format!("{error}{advice}")) }
-            })?;
+        let pack = |limit, without| Bundle::pack_with(&self.root, &self.patterns, limit, without, &digests);
+        let whole = (!sent.is_empty()).then(|| pack(limits.bundle.min(DEFAULT_BUNDLE_BYTES), &[]));
+        let is_selected = |path: &FilePath| {
+            self.patterns.iter().any(|it| it.selects(path) || it.as_str().starts_with(&format!("{}/", path.as_str())))
+        };
+        let lacks_inputs = matches!(whole, Some(Err(_))) && sent.iter().any(is_selected);
+        let bundle = whole.and_then(Result::ok).map_or_else(|| pack(limits.bundle, &sent), Ok).map_err(|error| {
+            let advice = if error.is_too_large() && limits.bundle >= MAX_BUNDLE_BYTES {
+                format!("; {LARGE_DATA}")
+            } else if error.is_too_large() {
+                format!("; {LARGE_DATA}, or raise `limits.bundle_bytes` on the queens")
+            } else {
+                format!(" (in {})", std::path::absolute(&self.root).as_ref().unwrap_or(&self.root).display())
+            };
+            Fault { path: "files".to_owned(), position: None, message: escape::line(&format!("{error}{advice}")) }
+        })?;
         let paths: Vec<FilePath> = bundle.paths().cloned().collect();
         let ignored = self.ignored_warning(&paths, &sent);
         let (digest, files, archive) = (bundle.digest(), bundle.file_count(), Bytes::from(bundle.into_archive()));
-        Ok(Packed { digest, files, bytes: archive.len() as u64, datasets, paths, archive, ignored })
+        Ok(Packed { digest, files, bytes: archive.len() as u64, datasets, paths, archive, ignored, lacks_inputs })
     }
 }
 
 impl Packed {
     /// The warnings about this bundle as that of `graph`. They have no positions.
     pub(crate) fn warnings(&self, graph: &GraphDefinition) -> Vec<Fault> {
-        self.ignored.iter().cloned().chain(graph.bundle_warnings(&self.paths)).collect()
+        let has_inputs = || graph.nodes.iter().any(|node| !node.datasets().is_empty());
+        let message = "is too large with the local inputs that it selects, so only the nodes that name them in inputs \
+                       get them; list fewer files to say that this is meant";
+        let left_out = Fault { path: "files".to_owned(), position: None, message: message.to_owned() };
+        let left_out = (self.lacks_inputs && has_inputs()).then_some(left_out);
+        self.ignored.iter().cloned().chain(left_out).chain(graph.bundle_warnings(&self.paths)).collect()
     }
 
     /// Describes the bundle for a message, as in `a bundle of 2 files (3.0 KiB)`.

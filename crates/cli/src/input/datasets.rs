@@ -8,7 +8,7 @@ use std::path::Path;
 use std::sync::{Arc, Mutex};
 use std::time::Instant;
 
-use antfarm_files::{Filter, select};
+use antfarm_files::{Entry, Filter, check_entries, select};
 use antfarm_model::document::{self, Tree};
 use antfarm_model::{ContentDigest, FilePath, FilePattern, MAX_DATASETS};
 use antfarm_store::{LocalFiles, UploadError};
@@ -104,6 +104,11 @@ fn find(root: &Path, path: &str, max_bytes: u64) -> Result<(FilePath, LocalFiles
     let mut entries = entries.map_err(|why| why.to_string())?;
     // A name such as `[a].csv` is also a glob.
     entries.retain(|entry| entry.path.below(&name).is_some());
+    // The input is placed alone, so a link to something beside it would dangle.
+    let inner = entries.iter().filter_map(|entry| {
+        Some(Entry { path: FilePath::new(entry.path.below(&name)?).ok()?, kind: entry.kind.clone() })
+    });
+    check_entries(&inner.collect::<Vec<_>>()).map_err(|why| why.to_string())?;
     let files = LocalFiles::new(parent.to_owned(), entries).map_err(|why| why.to_string())?;
     if files.bytes() > max_bytes {
         let (size, limit) = (words::bytes(files.bytes()), words::bytes(max_bytes));

@@ -126,7 +126,8 @@ async fn the_blocks_of_a_client_that_died_are_deleted_and_those_of_a_graph_go_wi
 #[tokio::test(start_paused = true)]
 async fn a_backup_keeps_the_dataset_of_a_removed_graph_and_a_prune_keeps_that_of_a_restored_one() {
     let (backend, sample) = (MemoryBackend::default(), Sample::new(1));
-    let mut cluster = with_store(1, &backend, &[("backup.every", "1m"), ("backup.keep", "100")]).await;
+    let settings = [("store.url", "file:///injected"), ("backup.every", "1m"), ("backup.keep", "100")];
+    let mut cluster = with_store(1, &backend, &settings).await;
     sample.send_all(&cluster).await;
     sample.submit(&cluster).await;
     let old = marker(&cluster).await.namespace;

@@ -23,6 +23,7 @@ const RENEWAL_INTERVAL: Duration = Duration::from_mins(3);
 
 /// How long a request is repeated while the cluster has no leader, no store or no room for it.
 const MAX_OUTAGE: Duration = Duration::from_mins(2);
+const QUIET_TIME: Duration = Duration::from_secs(3);
 const RETRY_PAUSE: Duration = Duration::from_millis(250);
 
 /// Makes sure that the cluster has the datasets, with progress. It keeps them for some minutes without a bundle.
@@ -44,14 +45,14 @@ struct Sender<'a> {
 
 impl Sender<'_> {
     async fn send(&mut self, dataset: &Dataset, earlier: &[Dataset]) -> anyhow::Result<()> {
-        let (client, end) = (self.client, self.meter.done + dataset.bytes);
+        let (client, console, end) = (self.client, self.meter.console, self.meter.done + dataset.bytes);
         for _ in 0..=MAX_PASSES {
-            let missing = through_outage(|| client.put_dataset(dataset.listing.clone())).await?.missing;
+            let missing = through_outage(console, || client.put_dataset(dataset.listing.clone())).await?.missing;
             self.meter.done = end - dataset.bytes.min(missing.len() as u64 * antfarm_store::Blocks::BYTES);
             if missing.is_empty() {
                 return self.renew(earlier).await;
             }
-            let blocks = stream::iter(missing).map(|number| send_block(client, dataset, number));
+            let blocks = stream::iter(missing).map(|number| send_block(client, dataset, number, console));
             let mut sent = blocks.buffer_unordered(CONCURRENT_BLOCKS);
             while let Some(Some(bytes)) = sent.try_next().await? {
                 self.meter.add(bytes);
@@ -64,7 +65,7 @@ impl Sender<'_> {
     async fn renew(&mut self, datasets: &[Dataset]) -> anyhow::Result<()> {
         if self.renewed_at.elapsed() >= RENEWAL_INTERVAL {
             for dataset in datasets {
-                through_outage(|| self.client.put_dataset(dataset.listing.clone())).await?;
+                through_outage(self.meter.console, || self.client.put_dataset(dataset.listing.clone())).await?;
             }
             self.renewed_at = Instant::now();
         }
@@ -73,12 +74,12 @@ impl Sender<'_> {
 }
 
 /// Returns the block's size, or `None` if the cluster no longer knows the dataset.
-async fn send_block(client: &Client, dataset: &Dataset, number: u64) -> anyhow::Result<Option<u64>> {
+async fn send_block(client: &Client, dataset: &Dataset, number: u64, console: &Console) -> anyhow::Result<Option<u64>> {
     let (reader, digest) = (Arc::clone(&dataset.reader), dataset.digest.to_string());
     let read = move || reader.lock().unwrap_or_else(PoisonError::into_inner).block(number);
     let block =
         tokio::task::spawn_blocking(read).await?.map_err(|why| Stop::refused(unreadable(&dataset.path, why)))?;
-    match through_outage(|| client.put_dataset_block(&digest, number, block.clone())).await {
+    match through_outage(console, || client.put_dataset_block(&digest, number, block.clone())).await {
         Ok(()) => Ok(Some(block.len() as u64)),
         Err(error) if error.is_problem(ProblemType::UnknownBundle) => Ok(None),
         Err(error) => Err(error.into()),
@@ -87,12 +88,18 @@ async fn send_block(client: &Client, dataset: &Dataset, number: u64) -> anyhow::
 
 /// Repeats a request whose copies are harmless.
 async fn through_outage<T, F: Future<Output = Result<T, ClientError>>>(
+    console: &Console,
     request: impl Fn() -> F,
 ) -> Result<T, ClientError> {
-    let began = Instant::now();
+    let (began, mut has_told) = (Instant::now(), false);
     loop {
         match request().await {
-            Err(error) if is_temporary(&error) && began.elapsed() < MAX_OUTAGE => tokio::time::sleep(RETRY_PAUSE).await,
+            Err(error) if is_temporary(&error) && began.elapsed() < MAX_OUTAGE => {
+                if began.elapsed() >= QUIET_TIME && !std::mem::replace(&mut has_told, true) {
+                    console.notice(&format!("antfarm: {error}; trying again for up to {} s", MAX_OUTAGE.as_secs()));
+                }
+                tokio::time::sleep(RETRY_PAUSE).await;
+            }
             answer => return answer,
         }
     }

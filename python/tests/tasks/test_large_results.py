@@ -157,7 +157,7 @@ def test_a_parameter_cannot_name_stored_json(client, name):
         same(graph.param("p", {"a": 1}))
     submission = graph._prepare(None)
     submission.params = {"p": {"@py": "json", "@file": ".attached-0-0-1-a"}}
-    client.submit(submission.document(name), files=submission.archive)
+    client.submit(submission.document(name), files=submission.send_data(client))
     assert "has the form of a pickle" in client.wait(name)["troubles"][0]["reason"]
 
 

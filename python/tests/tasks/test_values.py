@@ -157,7 +157,7 @@ def test_a_parameter_from_another_client_cannot_pose_as_a_pickle(client, name, t
         same(graph.param("p", {"a": 1}))
     submission = graph._prepare(None)
     submission.params = {"p": pickles.Pickled(Trap(tmp_path / "loaded")).inline()}
-    client.submit(submission.document(name), files=submission.archive)
+    client.submit(submission.document(name), files=submission.send_data(client))
     assert "has the form of a pickle" in client.wait(name)["troubles"][0]["reason"]
     assert not (tmp_path / "loaded").exists()
 

@@ -13,6 +13,7 @@ from antfarm import Graph, GraphError, GraphWarning
 from antfarm.client import _datasets
 from antfarm.local import find_binary
 from antfarm.tasks.build import contents, large
+from antfarm.tasks.submit import datasets
 
 
 def data(size=17 * MIB):
@@ -194,3 +195,31 @@ def test_the_client_sends_a_dataset_for_a_document(client, name, tmp_path):
     client.submit({"id": name, "nodes": {"a": node}}, files={".antfarm-datasets": digest.encode()})
     client.wait(name)
     assert client.result(name, "a") == ["1", "2"]
+
+
+@pytest.mark.filterwarnings("error::antfarm.GraphWarning")
+@pytest.mark.parametrize("sizes", [(10, 17 * MIB, 20), (17 * MIB, 10, 18 * MIB)])
+def test_an_unchanged_argument_keeps_its_result_when_another_grows_or_shrinks(cluster, name, sizes):
+    same, plans = data(160_000), []
+    for size in sizes:
+        with Graph("moved") as graph:
+            inspect.options(name="same")(same)
+            inspect.options(name="other")(bytes(size))
+        plans.append(graph.run(id=name, resume=True).plan)
+    for plan in plans[1:]:
+        assert {step["node"]: step["action"] for step in plan["steps"]} == {"same": "keep", "other": "run"}
+
+
+def test_a_revision_moves_an_argument_only_for_lack_of_room_and_warns():
+    sizes = {"a": 200_000, "b": 100_000, "c": 10}
+    files = {f"data/{id}/f": contents.Entry(bytes(size)) for id, size in sizes.items()}
+    arguments = {id: contents.Argument(id, size, True) for id, size in sizes.items()}
+
+    def leaving(limit, bundled, digests=()):
+        earlier = datasets.Placement(frozenset(bundled), frozenset(digests))
+        return [one.id for one in datasets.split(files, arguments, "_py", limit, earlier)[1]]
+
+    assert leaving(250_000, "a") == ["b"]
+    assert leaving(MIB, "ab", [_datasets.Listing([_datasets.Member("f", lambda: [bytes(10)])]).digest]) == ["c"]
+    with pytest.warns(GraphWarning, match="no room any more for a, so"):
+        assert leaving(250_000, "abc") == ["a"]

@@ -162,3 +162,30 @@ def test_calls_that_would_shift_to_the_keys_of_others_are_refused(client, name):
     assert client.graph(name)["run"] == 1
     graph("ValueError", "KeyError", "OSError").run(id=name, resume=True, check=False)
     assert client.graph(name)["run"] == 2
+
+
+def test_keeping_results_of_other_flags_or_variables_warns(cluster, tmp_path, name):
+    script = """
+        import sys
+        from antfarm import Graph, task
+
+        @task
+        def load():
+            return sys.argv[2]
+
+        if __name__ == "__main__":
+            id = sys.argv[1]
+            def graph(stage):
+                with Graph("g", env={"STAGE": stage, "SAME": "1"}) as graph:
+                    load()
+                return graph
+            graph("hidden-1").run(id=id, resume=True)
+            graph("hidden-1").plan(id)
+            sys.argv[2] = "tue"
+            graph("hidden-2").plan(id, rerun=["load"])
+            graph("hidden-2").plan(id)
+    """
+    write(tmp_path, {"main.py": script})
+    [warning] = [it for it in python("main.py", name, "mon", cwd=tmp_path).stderr.splitlines() if "Warning" in it]
+    assert f"the flags `{name} mon` instead of `{name} tue` and another value of STAGE." in warning
+    assert warning.startswith(f"{tmp_path}/main.py:19:") and 'rerun=["load"]' in warning and "hidden" not in warning

@@ -132,8 +132,9 @@ class Graph:
     ) -> views.RetryPlan:
         """Says what `run(id=id, resume=True)` would keep and what it would run, and changes nothing."""
         client = self._connect(client)
-        earlier = client.graph(id)
-        return self._prepare(params, earlier).plan(client, earlier, options)
+        earlier, submission = client.graph(id), self._prepare(params)
+        submission.continue_from(client, earlier)
+        return submission.plan(client, earlier, options)
 
     def _run_here(self, params: Params) -> Run:
         self._check()
@@ -172,9 +173,11 @@ class Graph:
             client = self._connect(client)
             with suppress(NotFoundError):
                 earlier = client.graph(id)
-        submission = self._prepare(params, earlier)
+        submission = self._prepare(params)
         submission.progress = progress
         run = submission.new_run(id, self._connect(client))
+        if earlier is not None:
+            submission.continue_from(run.client, earlier)
         if earlier is None or earlier.get("finished_at") is None:
             return run, partial(submission.submit, run)
         return run, partial(submission.resume, run, earlier, options)
@@ -201,15 +204,13 @@ class Graph:
 
         return client or Client()
 
-    def _prepare(self, params: Params, earlier: views.Graph | None = None, relay: str | None = None) -> Submission:
+    def _prepare(self, params: Params, relay: str | None = None) -> Submission:
         self._check()
         from .submit.bundle import Needs
         from .submit.submission import Submission
 
         header = {"id": self.name, **self._fields}
         files, dependencies, env = self._needs
-        submission = Submission(
+        return Submission(
             self._scope, header, params or {}, Needs(files, [] if relay else dependencies, env, relay), self._defaults
         )
-        submission.keep_params(earlier.get("params", {}) if earlier else {})
-        return submission

@@ -82,7 +82,7 @@ class Bundle:
             install = installation.manifest()
         state = ModuleState(sources.files, contents.definitions, main_name())
         variables = state.variables() | contents.variables
-        manifest = {
+        self.manifest = {
             "preload": sorted(sources.preload),
             "modules": sorted(sources.visited),
             "install": install,
@@ -92,7 +92,7 @@ class Bundle:
             **({"relay": needs.relay} if needs.relay else {}),
             **settings_for_workers(state, variables, needs.env, secrets, is_local=needs.relay is not None),
         }
-        code["manifest.json"] = json.dumps(manifest).encode()
+        code["manifest.json"] = json.dumps(self.manifest).encode()
         self.files = contents.files | {name: Entry(content) for name, content in code.items()}
         for pattern in needs.files:
             self.add_matches(sources.root(), pattern)
@@ -125,7 +125,9 @@ def archive(files: Mapping[str, Entry]) -> bytes:
     buffer = io.BytesIO()
     with tarfile.open(fileobj=buffer, mode="w", format=tarfile.GNU_FORMAT, encoding="utf-8") as opened:
         for name, entry in sorted(files.items()):
-            header, content = tarfile.TarInfo(name), b"".join(entry.chunks())
+            with unchanged(f"the argument {name.rpartition('/')[2]!r}"):
+                chunks = entry.content.verified_chunks() if isinstance(entry.content, Content) else entry.chunks()
+                header, content = tarfile.TarInfo(name), b"".join(chunks)
             header.type = tarfile.DIRTYPE if entry.content is None else tarfile.REGTYPE
             header.size, header.mode = len(content), 0o755 if entry.is_executable else 0o644
             opened.addfile(header, io.BytesIO(content))

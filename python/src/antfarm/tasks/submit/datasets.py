@@ -15,7 +15,7 @@ from ...client._datasets import Listing, Member
 from ...errors import ApiError, InvalidError
 from ..build.contents import MIN_LARGE_BYTES, Argument, Entry
 from ..build.large import Changed, Content
-from ..errors import GraphError
+from ..errors import GraphError, warn_caller
 from ..values import FILE, TAG
 
 LIST_FILE = ".antfarm-datasets"
@@ -33,28 +33,55 @@ class Large(NamedTuple):
     entries: dict[str, Entry]
 
 
+class Placement(NamedTuple):
+    """The ids of the arguments in an earlier revision's bundle, and the digests of its datasets."""
+
+    bundled: frozenset[str] = frozenset()
+    datasets: frozenset[str] = frozenset()
+
+
 def split(
-    files: Mapping[str, Entry], arguments: Mapping[str, Argument], directory: str, limit: int
+    files: Mapping[str, Entry], arguments: Mapping[str, Argument], directory: str, limit: int, earlier: Placement
 ) -> tuple[dict[str, Entry], list[Large]]:
-    """What stays in a bundle of at most `limit` bytes, and what leaves it. Nothing does if everything fits."""
+    """What stays in a bundle of at most `limit` bytes, and what leaves it. At first, nothing does if everything fits.
+
+    A call runs again if its argument moves, so each stays where it was in the `earlier` revision, if it can.
+    """
     excess = archive_bytes(files, directory) - limit
-    if excess <= 0 and all(argument.is_copy for argument in arguments.values()):
+    if excess <= 0 and not earlier.datasets and all(argument.is_copy for argument in arguments.values()):
         return dict(files), []
-    groups: dict[str, dict[str, Entry]] = {id: {} for id in arguments}
+    groups = {id: Large(id, argument, {}) for id, argument in arguments.items()}
     for name, entry in files.items():
         top, id, inner = [*name.split("/", 2), "", ""][:3]
         if top == "data" and id in groups:
-            groups[id][inner] = entry
+            groups[id].entries[inner] = entry
+    # All that are large leave, so that the choice for one does not depend on the others.
+    leaving = {id for id, one in groups.items() if id not in earlier.bundled and belongs_in_store(one, earlier)}
+
+    def rank(id: str) -> tuple[bool, bool, bool, int]:
+        return id not in leaving, id in earlier.bundled, arguments[id].is_copy, -arguments[id].size
+
     large: dict[str, Large] = {}
-    for id in sorted(arguments, key=lambda id: (arguments[id].is_copy, -arguments[id].size))[:MAX_DATASETS]:
-        # All that are large leave, so that the choice for one does not depend on the others.
-        if arguments[id].size >= MIN_LARGE_BYTES or excess + listed_bytes(len(large)) > 0:
-            large[id] = Large(id, arguments[id], groups[id])
-            excess -= archive_bytes(groups[id], f"{directory}/data/{id}") - 2 * TAR_BLOCK_BYTES
-    if not all(argument.is_copy or id in large for id, argument in arguments.items()):
+    for id in sorted(arguments, key=rank)[:MAX_DATASETS]:
+        if id in leaving or excess + (listed_bytes(len(large)) if large else 0) > 0:
+            large[id] = groups[id]
+            excess -= archive_bytes(groups[id].entries, f"{directory}/data/{id}") - 2 * TAR_BLOCK_BYTES
+    if moved := [one.argument.place for id, one in large.items() if id in earlier.bundled]:
+        others = f" and {len(moved) - 1} more" if moved[1:] else ""
+        warn_caller(
+            f"the bundle has no room any more for {moved[0]}{others}, so resume=True repeats the calls that take "
+            "it; to keep their results, raise limits.bundle_bytes on the queens"
+        )
+    if not all(arguments[id].is_copy or id in large for id in leaving):
         raise GraphError(f"more than {MAX_DATASETS} arguments are large; pass a directory, or fewer and larger parts")
     gone = {f"data/{one.id}/{inner}" for one in large.values() for inner in one.entries}
     return {name: entry for name, entry in files.items() if name not in gone}, list(large.values())
+
+
+def belongs_in_store(one: Large, earlier: Placement) -> bool:
+    if one.argument.size >= MIN_LARGE_BYTES:
+        return True
+    return bool(earlier.datasets) and listing_of(one, Meter("reading", 0, False)).digest in earlier.datasets
 
 
 def archive_bytes(files: Mapping[str, Entry], directory: str) -> int:

@@ -27,6 +27,7 @@ from ..values import DATASET, FILE, TAG
 from . import datasets
 from .bundle import Bundle, Needs, archive, write_files
 from .in_process import for_this_process
+from .revision import Revision
 from .run import Run
 from .yaml import to_yaml
 
@@ -69,14 +70,16 @@ class Submission:
         self.progress: bool | None = None
         self.archive: bytes | None = None
         self.names: dict[str, str] = {}
+        self.continued: Revision | None = None
 
     def send_data(self, client: Client) -> bytes:
         """Sends the arguments that do not fit the cluster's bundles, once, and returns the archive of the rest."""
         if self.archive is None:
             files, arguments, large = self.bundle.files, self.contents.arguments, list[datasets.Large]()
-            if datasets.archive_bytes(files, BUNDLE_DIRECTORY) > SMALL_BUNDLE_BYTES and arguments:
+            earlier = self.continued.placement if self.continued else datasets.Placement()
+            if arguments and (earlier.datasets or datasets.archive_bytes(files, BUNDLE_DIRECTORY) > SMALL_BUNDLE_BYTES):
                 limit = client.request("GET", "/v1/store")["bundle_limit_bytes"]
-                files, large = datasets.split(files, arguments, BUNDLE_DIRECTORY, limit)
+                files, large = datasets.split(files, arguments, BUNDLE_DIRECTORY, limit, earlier)
             files = {f"{BUNDLE_DIRECTORY}/{name}": entry for name, entry in files.items()}
             if large:
                 digests = datasets.send(large, client, self.progress)
@@ -90,6 +93,10 @@ class Submission:
     def new_run(self, id: str | None, client: Client) -> Run:
         unique = f"{self.name:.103}-{time.strftime('%Y%m%d-%H%M%S', time.gmtime())}-{secrets.token_hex(4)}"
         return Run(client, unique if id is None else id, self.scope, self.contents.files)
+
+    def continue_from(self, client: Client, earlier: views.Graph) -> None:
+        self.keep_params(earlier.get("params", {}))
+        self.continued = Revision(client, earlier)
 
     def keep_params(self, earlier: Mapping[str, str | None]) -> None:
         """Takes over the values of an earlier revision for the parameters that are not given."""
@@ -127,6 +134,8 @@ class Submission:
         plan = cast("views.RetryPlan", planned["plan"])
         warn(planned.get("warnings", []), depth)
         check_numbered_calls(plan, self.scope.nodes, depth)
+        if self.continued:
+            self.continued.warn_about_settings(self.bundle.manifest, plan, self.scope.nodes)
         return plan
 
     def revise(
@@ -170,7 +179,9 @@ class Submission:
         # Otherwise `antfarm submit` would leave out what the surrounding repository ignores.
         write_files(self.bundle.files | {".gitignore": Entry(b"!*\n")}, directory)
         # `antfarm submit` sends the paths in these names as datasets, and leaves them out of the bundle.
-        _, large = datasets.split(self.bundle.files, self.contents.arguments, directory.name, DEFAULT_BUNDLE_BYTES)
+        _, large = datasets.split(
+            self.bundle.files, self.contents.arguments, directory.name, DEFAULT_BUNDLE_BYTES, datasets.Placement()
+        )
         for one in large:
             self.names[one.id] = f"{DATASET}./{directory.name}/data/{one.id}/{min(one.entries)}"
         graph = self.graph(directory.name)

@@ -300,3 +300,12 @@ def test_results_and_prints_arrive_before_the_run_ends(tmp_path, capsys):
     words = {"speak": "slow", "speak-2": "quick", "speak-3[0]": "a", "speak-3[1]": "b"}
     expected = [f"[{node}] {word} {what}" for node, word in words.items() for what in ("begins", "ends")]
     assert sorted(capsys.readouterr().out.splitlines()) == sorted(expected)
+
+
+def test_as_completed_yields_nothing_for_a_list_that_turns_out_empty(tmp_path):
+    gate = tmp_path / "go"
+    with Graph("empty") as graph:
+        items = same.map(task(lambda _: [])(speak("slow", str(gate))))
+    run = graph.submit()
+    threading.Timer(0.5, gate.touch).start()
+    assert list(run.as_completed(items)) == []

@@ -124,8 +124,12 @@ class Run:
         with closing(changes(self.client, self.id)) as stream:
             for node, index, state, _ in (change for batch in stream for change in batch):
                 if (node, state) == (source.name, "succeeded") and index is not None and index not in done:
+                    try:
+                        value = results.read(Handle(source.select(index)))
+                    except NotFoundError:  # Events report the success of an empty list as that of item 0.
+                        continue
                     done.add(index)
-                    yield index, results.read(Handle(source.select(index)))
+                    yield index, value
         counts = None
         with suppress(NotFoundError):  # Its list is empty, or was never computed.
             counts = self.client.node(self.id, source.name).get("instances")

@@ -155,3 +155,11 @@ def test_a_wrong_ca_is_reported_although_slow_handshakes_overlap(monkeypatch):
     with Client("127.0.0.1:1, 127.0.0.1:2", timeout=20) as client, pytest.raises(errors.ConfigurationError):
         client.graph("g")
     assert len(tried) == 2
+
+
+def test_an_upload_says_once_why_it_waits_for_the_store(tmp_path, capsys):
+    refused = problem(503, "store-unavailable", "the store is read-only")
+    (tmp_path / "big").write_bytes(b"x")
+    with queens([ok({"limit_bytes": 1}), refused, refused, ok({"missing": []})]) as (client, _):
+        client.put_dataset(tmp_path / "big")
+    assert capsys.readouterr().err == "antfarm: the store is read-only; retrying for up to 120 s\n"

@@ -1,7 +1,9 @@
 """Sends large files to the object store through a queen, block by block."""
 
 import json
+import math
 import os
+import sys
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from concurrent.futures import FIRST_COMPLETED, Future, wait
 from dataclasses import replace
@@ -16,7 +18,7 @@ from antfarm.client._messages import Request, Response, route
 from antfarm.client._search import ROUND_PAUSE_SECONDS
 from antfarm.client._session import OUTAGE_SECONDS, Session
 from antfarm.client._transport import in_thread
-from antfarm.errors import ApiError, OutcomeUnknownError, ProtocolError, UnavailableError
+from antfarm.errors import ApiError, OutcomeUnknownError, ProtocolError, UnavailableError, printable
 
 BLOCK_BYTES = 8 << 20  # part of the format
 READ_BYTES = 1 << 20
@@ -79,6 +81,8 @@ class Listing:
 
 
 class Datasets(Session):
+    _store_notice_at = -math.inf
+
     def datasets(self) -> views.Datasets:
         """Returns the number and size of the datasets, and the limit for one. Fails if the cluster takes none."""
         return self._call(views.Datasets, route("GET /v1/datasets"))
@@ -161,7 +165,15 @@ class Datasets(Session):
                 is_final = isinstance(error, ApiError) and error.kind not in ("overloaded", "store-unavailable")
                 if is_final or monotonic() >= deadline:
                     raise
+                if isinstance(error, ApiError) and error.kind == "store-unavailable":
+                    self._report_store(error)
             sleep(ROUND_PAUSE_SECONDS)
+
+    def _report_store(self, error: ApiError) -> None:
+        """Prints one line for an outage, although several blocks wait for its end."""
+        if monotonic() - self._store_notice_at > OUTAGE_SECONDS:
+            self._store_notice_at = monotonic()
+            print(printable(f"antfarm: {error.detail}; retrying for up to {OUTAGE_SECONDS:g} s"), file=sys.stderr)
 
 
 def read_chunks(path: Path) -> Iterator[bytes]:

@@ -105,6 +105,15 @@ def is_numpy_scalar(kind: type) -> bool:
     return numpy is not None and issubclass(kind, (numpy.bool_, numpy.integer, numpy.floating))
 
 
+def plain_number(scalar: Any) -> Any:
+    """A narrow numpy float gives its shortest decimal, so that `float32(0.7) >= 0.7` also holds in a condition."""
+    if scalar.dtype.kind == "f" and scalar.itemsize < 8:
+        shortest = float(sys.modules["numpy"].format_float_scientific(scalar, unique=True))
+        if type(scalar)(shortest) == scalar:  # Rounding twice can give a neighbor.
+            return shortest
+    return scalar.item()
+
+
 def is_converted(hint: Any) -> bool:
     """Whether JSON carries values of this type as a plainer one."""
     kind = class_of(hint)
@@ -192,7 +201,8 @@ def convert(value: Any, kind: Any) -> Any:
             return numbers if len(numbers) == len(value) and list(numbers) == value else value
         if is_numpy_scalar(kind):
             scalar = kind(value)
-            return scalar if type(scalar.item()) is type(value) and scalar.item() == value else value
+            is_same = type(scalar.item()) is type(value) and value in (scalar.item(), plain_number(scalar))
+            return scalar if is_same else value
         if not issubclass(kind, type(value)) or issubclass(kind, defaultdict):
             return value
         if type(value) not in (list, dict):

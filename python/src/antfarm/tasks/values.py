@@ -18,7 +18,7 @@ from pathlib import Path
 from typing import Any
 
 from .errors import GraphError, UnsupportedValue, warn_caller
-from .hints import fields_of, is_numpy_scalar, restore
+from .hints import fields_of, is_numpy_scalar, plain_number, restore
 from .names import bundled_classes, is_importable, name_in, name_of
 from .runtime import attempt
 
@@ -108,7 +108,7 @@ class Encoder:
         elif is_numpy_scalar(type(value)):
             if value.dtype.kind not in "biuf" or value.itemsize > 8 or not math.isfinite(value):
                 return self.other(value)
-            plain = value.item()
+            plain = plain_number(value)
         else:
             plain = self.scalar(value)
         # A tuple stays a list, so that its items can be selected.

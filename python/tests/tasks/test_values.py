@@ -13,7 +13,8 @@ import pytest
 from steps import Derived, Pair, Point, Tagged, count, pair, row, same, text, today
 
 from antfarm import Graph, GraphError, GraphWarning, RunFailed, approval, subgraph, task, tool
-from antfarm.tasks import pickles
+from antfarm.tasks import hints, pickles
+from antfarm.tasks.submit import advice
 
 pytestmark = [pytest.mark.usefixtures("cluster"), pytest.mark.filterwarnings("error::antfarm.GraphWarning")]
 
@@ -181,3 +182,43 @@ def test_other_versions_give_an_error_that_names_both():
         pickles.load(array | {"@libraries": {"numpy": "0.1.0"}})
     with pytest.raises(GraphError, match=f"Python 3.1.0, and cannot be loaded with Python {pickles.PYTHON}"):
         pickles.load(code | {"@python": "3.1.0"})
+
+
+def test_a_narrow_float_compares_as_its_shortest_decimal_and_arrives_unchanged():
+    @task
+    def score() -> np.float32:
+        return np.float32(0.7)
+
+    with Graph("narrow") as graph:
+        found = score()
+        taken = [same.options(if_=test)(1) for test in (found >= 0.7, found == np.float32(0.7), found > 0.7)]
+    assert repr(graph.run().result([found, taken])) == "[np.float32(0.7), [1, 1, None]]"
+    for kind, bits in (np.float16, np.arange(0x7C00, dtype="u2")), (np.float32, np.array([1, 0x15AE43FD], "u4")):
+        assert all(repr(hints.convert(hints.plain_number(it), kind)) == repr(it) for it in bits.view(kind))
+
+
+def test_failures_that_the_cluster_finds_are_explained_in_terms_of_python():
+    with Graph("advice", on_failure="continue") as graph:
+        array, nan = same(np.arange(3)), same(float("nan"))
+        failing = {
+            "the result of same is a pickled numpy.ndarray; let that task return list": same.map(array),
+            "only a task can select [0] from the result of same, because it is inside a pickled": same(array[0]),
+            "the result of same-2 is NaN or infinite": same.options(if_=nan > 0.5)(1),
+            "has no part ['b']": same(same({"a": 1})["b"]),
+            "is not one; return a list": same.map(same(1)),
+        }
+    run = graph.run(check=False)
+    for message, handle in failing.items():
+        with pytest.raises(RunFailed) as raised:
+            run.result(handle)
+        assert message in str(raised.value) and "\n" not in str(raised.value)
+    cause = "the arguments exceed limits.args_bytes (16777216 bytes) once references are resolved: pass large data"
+    assert "as bytes or as a Path" in advice.for_python(cause, "", str)
+
+
+def test_an_error_outside_the_code_of_a_task_is_named_once():
+    with Graph("once") as graph:
+        task(divmod)(1, 0)
+    with pytest.raises(RunFailed) as raised:
+        graph.run()
+    assert str(raised.value).partition("\n")[0].count("ZeroDivisionError") == 1

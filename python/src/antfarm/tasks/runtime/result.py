@@ -35,8 +35,8 @@ DEFAULT_RESULT_BYTES = 64 << 10
 # No cluster takes a larger pickle in a result, once it is in base64.
 MAX_BASE64_BYTES = 768 << 10
 NO_ATTACHMENTS = (
-    "which needs an object store on the queens and on this forager. With one, but before version 0.3.0 or feature "
-    "level 4, set returns_files=True"
+    "which needs an object store, and the queens or this forager have none; configure one, or return less. Only if "
+    "they have one, and the cluster is older than 0.3.0 or below feature level 4, set returns_files=True"
 )
 
 to_json = json.JSONEncoder(ensure_ascii=False, check_circular=False, separators=(",", ":")).encode

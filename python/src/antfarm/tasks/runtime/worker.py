@@ -190,8 +190,9 @@ class Worker:
 
         summary = traceback.TracebackException.from_exception(error)
         runtime = os.path.join(self.bundle, "antfarm", "")
-        summary.stack[:] = [frame for frame in summary.stack if not frame.filename.startswith(runtime)]
-        log("".join(summary.format()).replace(os.path.join(self.bundle, "src", ""), ""))
+        # The cluster finds the end of the cause by the traceback, which therefore keeps one frame.
+        summary.stack[:] = [it for it in summary.stack if not it.filename.startswith(runtime)] or summary.stack[-1:]
+        log("".join(summary.format()).replace(os.path.join(self.bundle, "src", ""), "").replace(runtime, "antfarm/"))
         headline = next(line for line in summary.format_exception_only() if not line.startswith(" "))
         fields: dict[str, Any] = {"error": headline.partition("\n")[0][:MAX_ERROR_CHARACTERS]}
         if isinstance(error, (PermanentFailure, GraphError)):

@@ -8,6 +8,7 @@ import sys
 import warnings
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import closing, contextmanager, suppress
+from functools import partial
 from pathlib import Path
 from time import monotonic
 from typing import Any, TypeVar, cast
@@ -27,6 +28,7 @@ from ..build.handles import Condition, Handle
 from ..build.node import handles_in
 from ..build.scope import Scope
 from ..errors import GraphError, GraphWarning, RunFailed, warn_caller
+from .advice import for_python
 from .causes import cause_of
 from .follow import FINAL_STATES, Logs, changes
 from .progress import Progress
@@ -277,12 +279,14 @@ class Run:
         others = [trouble for trouble in troubles if trouble["id"] != first["id"]]
         details = first.get("reason") or ""
         cause = first.get("cause") or details.partition("\n")[0]  # Queens before 0.3.0 send no cause.
+        condition = self._scope.nodes.get(first["id"].partition("[")[0], {}).get("if", "")
+        restated = for_python(cause, condition, partial(self.client.result, self.id))
         # The reason has only a shortened end of the log, and serves if the log is out of reach.
         with suppress(AntfarmError):
             details = shortened(self.client.log(self.id, first["id"]).rstrip()) or details
         forager = f" (on forager {first['forager']})" if first.get("forager") else ""
         also = f" (see also {', '.join(other['id'] for other in others)})" if others else ""
-        headline = f"{self.id}/{first['id']} {first['state']}{also}: {cause}{forager}"
+        headline = f"{self.id}/{first['id']} {first['state']}{also}: {restated}{forager}"
         return RunFailed(headline if details in cause else f"{headline}\n{details}", self, first["id"])
 
 

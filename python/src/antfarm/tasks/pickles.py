@@ -11,6 +11,7 @@ import dis
 import hashlib
 import io
 import mmap
+import os
 import pickle
 import struct
 import sys
@@ -61,6 +62,8 @@ class Pickled(BasePickler):  # type: ignore[misc]  # cloudpickle has no annotati
         self.modules: set[str] = set()
         self.definitions: set[tuple[str, str]] = set()
         self.has_code = False
+        # The first path in the value that exists on the caller's machine.
+        self.local_path: Path | None = None
         try:
             self.dump(OrderedSet(value) if type(value) in (set, frozenset) else value)
         except UnsupportedValue:
@@ -74,6 +77,8 @@ class Pickled(BasePickler):  # type: ignore[misc]  # cloudpickle has no annotati
             raise UnsupportedValue(f"{value!r} is inside a pickled object or a closure; pass it as an argument")
         if isinstance(value, Path) and attempt.in_worker and is_in_working_directory(value):
             raise UnsupportedValue(f"{str(value)!r} is inside a pickled object; return it in a list, dict or dataclass")
+        if isinstance(value, Path) and not (attempt.in_worker or self.local_path) and os.path.exists(value):
+            self.local_path = value
         if isinstance(value, ModuleType):
             self.modules.add(value.__name__)
         if not isinstance(value, DEFINITIONS):

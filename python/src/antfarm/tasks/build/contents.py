@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+from collections import Counter
 from collections.abc import Callable, Iterable, Iterator
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, NamedTuple
@@ -11,6 +12,7 @@ from ..errors import UnsupportedValue, warn_caller
 from ..runtime import attempt
 from ..values import FILE, MAX_INLINE_BYTES, PICKLE, TAG, Encoder, check_text
 from .large import Content, Spool, of_file, pinned
+from .sharing import Sharing
 
 if TYPE_CHECKING:
     from ..pickles import Pickled
@@ -63,6 +65,9 @@ class Contents(Encoder):
         # For each task without a return annotation, how other calls take its result.
         self.uses: dict[str, set[str]] = {}
         self.warned: set[str] = set()
+        self.sharing = Sharing()
+        # How often each task among the definitions is called. A map counts as two calls.
+        self.calls: Counter[tuple[str, str]] = Counter()
         self.files: dict[str, Entry] = {}
         # For errors about size: the argument being encoded, and the bytes of files in each.
         self.place = ""
@@ -77,7 +82,7 @@ class Contents(Encoder):
         other.task_modules, other.class_modules = self.task_modules.copy(), self.class_modules.copy()
         other.definitions, other.functions = self.definitions.copy(), self.functions.copy()
         other.own_classes, other.variables = self.own_classes, self.variables
-        other.uses = self.uses
+        other.uses, other.calls = self.uses, self.calls
         other.files, other.file_bytes = self.files.copy(), self.file_bytes.copy()
         other.arguments, other.copied_bytes = self.arguments.copy(), self.copied_bytes
         return other
@@ -100,6 +105,13 @@ class Contents(Encoder):
         self.class_modules |= pickled.modules
         self.definitions |= pickled.definitions
         self.variables |= pickled.variables
+        if pickled.local_path:
+            self.warn_once(
+                f"{self.place} has the Path {str(pickled.local_path)!r} inside a pickle, so its content does not "
+                "travel; pass it as an argument of its own, or in a list, dict or dataclass. For a path on the "
+                "forager, use a str",
+                subject=self.place,
+            )
         if pickled.size <= MAX_INLINE_BYTES and not is_file:
             return pickled.inline()
         if is_file and pickled.size > MAX_BUNDLE_BYTES:
@@ -110,9 +122,10 @@ class Contents(Encoder):
         entry = Entry(Content(pickled.size, list(pickled.chunks()).copy))
         return pickled.header() | {"@file": self.add_files(PICKLE, {PICKLE: entry.in_memory() if is_file else entry})}
 
-    def warn_once(self, message: str) -> None:
-        if message not in self.warned:
-            self.warned.add(message)
+    def warn_once(self, message: str, subject: str = "") -> None:
+        """Of the messages with one `subject`, only the first is issued."""
+        if (subject or message) not in self.warned:
+            self.warned.add(subject or message)
             warn_caller(message)
 
     def file(self, path: Path) -> Any:

@@ -127,6 +127,10 @@ class Node(Encoder):
             self.item = Handle(Source(self.scope, "$item"))
         return self.item
 
+    def is_repeated(self) -> bool:
+        """Whether the node, or a sub-graph around it, is a map."""
+        return self.item is not None or (self.scope.owner is not None and self.scope.owner.is_repeated())
+
     def wait_for(self, source: Source) -> None:
         if source.scope is self.scope:
             self.fields.setdefault("after", []).append(source.target)

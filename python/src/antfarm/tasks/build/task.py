@@ -110,11 +110,27 @@ class Step(ABC, Generic[P, R]):
         node.takes_pickles = True
         item = node.repeat(items, f"{self._title}.map(): argument {parameters[0]}: items")
         self._note_use(parameters[0], items)
+        self._note_map(scope, items, parameters, args, kwargs)
         if converted := set(node.converted_ids):
             for one in items:
                 for name, value in zip(parameters, arguments(one)[: width or 1], strict=False):
                     self._warn_if_converted(scope, name, value, converted)
         return self._add(node, arguments(item), kwargs)
+
+    def _note_map(
+        self, scope: Scope, items: Any, parameters: list[str], args: tuple[Any, ...], kwargs: dict[str, Any]
+    ) -> None:
+        if isinstance(items, Handle):
+            self._note_sharing(scope, [(parameters[0], items)])
+        if isinstance(items, Handle) or len(items) > 1:
+            self._note_sharing(scope, [*zip(parameters[1:], args, strict=False), *kwargs.items()], is_repeated=True)
+
+    def _note_sharing(self, scope: Scope, arguments: list[tuple[str, Any]], *, is_repeated: bool = False) -> None:
+        sharing, function = scope.contents.sharing, self.function if isinstance(self, Task) else None
+        for part in walk([value for _, value in arguments]) if sharing.changed else ():
+            sharing.note_use(part)
+        for name, value in arguments:
+            sharing.note_argument(self._title, function, name, value, is_repeated=is_repeated)
 
     def _annotation(self, parameter: str) -> tuple[str, Any]:
         name = parameter.partition("[")[0]
@@ -177,11 +193,14 @@ class Task(Step[P, R]):
             target, function = self._pickle(scope)
         else:
             scope.contents.task_modules[self.function.__module__] = None
-            scope.contents.definitions.add((self.function.__module__, self.function.__qualname__))
+            definition = (self.function.__module__, self.function.__qualname__)
+            scope.contents.definitions.add(definition)
+            scope.contents.calls[definition] += 2 if node.is_repeated() else 1
         scope.contents.functions[target] = self.function
         call: list[Any] = [target + "+" if has_files else target]
         node.fields.update(run=COMMAND, persistent=True, args=call)
         node.takes_pickles, parameters = True, self._parameters(len(args), kwargs)
+        self._note_sharing(scope, [*zip(parameters, args, strict=False), *kwargs.items()])
         call.append([self._argument(node, name, value) for name, value in zip(parameters, args, strict=False)])
         if kwargs and all(name.isidentifier() for name in kwargs):
             call.append({name: self._argument(node, name, value) for name, value in kwargs.items()})

@@ -28,6 +28,7 @@ from ..errors import GraphError, UnsupportedValue, warn_caller
 from ..hints import AS_IT_IS
 from ..names import find, main_name
 from . import dependencies, package_data
+from .chance import warn_about_chance
 from .datasets import unchanged
 from .environment import Env, settings_for_workers
 from .module_state import ModuleState
@@ -80,7 +81,9 @@ class Bundle:
         if installation:
             code |= {f"install/{name}": text.encode() for name, text in installation.files().items()}
             install = installation.manifest()
-        state = ModuleState(sources.files, contents.definitions, main_name())
+        state = ModuleState(sources.files, contents.definitions, main_name(), main)
+        if needs.relay is None:
+            warn_about_chance(state, contents.calls)
         variables = state.variables() | contents.variables
         self.manifest = {
             "preload": sorted(sources.preload),

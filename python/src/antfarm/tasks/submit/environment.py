@@ -51,6 +51,11 @@ def warn_about_lost_state(state: ModuleState, read: set[str]) -> None:
         warn_caller(
             f"a task reads the global {name}, but does not see what this script's main code assigns to it; pass it as an argument"
         )
+    for name, path in sorted(set(state.relative_paths())):
+        warn_caller(
+            f"a task reads the global {name}, but runs in an empty directory, where {str(path)!r} does not exist; "
+            "pass the Path as an argument"
+        )
 
 
 def names_in(env: Sequence[str]) -> Sequence[str]:

@@ -6,7 +6,7 @@ import pytest
 import scripts
 from steps import LARGE, join, pages, read, same, shout, use_large, write, write_large
 
-from antfarm import Graph, GraphError, subgraph
+from antfarm import Graph, GraphError, subgraph, task
 
 pytestmark = [pytest.mark.usefixtures("cluster"), pytest.mark.filterwarnings("error::antfarm.GraphWarning")]
 
@@ -82,9 +82,9 @@ def test_defaults_reach_a_sub_graph_and_a_returned_input_keeps_its_mode():
     assert run.result(is_intact)
 
 
-def test_a_file_over_the_limit_names_its_argument(tmp_path):
-    (tmp_path / "large").write_bytes(bytes(17 << 20))
+def test_a_captured_value_over_the_limit_of_a_bundle_names_its_function():
+    large = bytes(17 << 20)
     with Graph("large") as graph:
-        read(tmp_path / "large")
-    with pytest.raises(GraphError, match=r"read\(\): argument file, with 17825792 bytes"):
+        task(lambda: len(large))()
+    with pytest.raises(GraphError, match=r"<lambda>\(\): the function with what it captures, with 178\d{5} bytes"):
         graph.run()

@@ -107,6 +107,7 @@ HELPER = """
         return size
 """
 MANY = "job.map([1, 2])"
+COUNTER = "count = 0\nclass Counted:\n    def __init__(self):\n        global count\n        count += 1"
 
 
 @pytest.mark.parametrize(
@@ -124,6 +125,8 @@ MANY = "job.map([1, 2])"
         ("", "helper.read()", "helper.configure(5)", MANY, "reads the global helper.size"),
         ("", "1", "helper.configure(5)", "helper.read()", "reads the global helper.size"),
         ("", "helper.read()", "", MANY, None),
+        (COUNTER, "count", "Counted()", MANY, "reads the global count"),
+        (COUNTER, "Counted(), count", "", MANY, None),
         ("from os import environ as E\nclass S: n = E.get('STAGE')", "S.n", "", MANY, "the variable STAGE"),
         ("DATA = Path('data')", "list(DATA.glob('*'))", "", MANY, "DATA, but runs in an empty directory"),
         ("OUT, NEW = Path('data'), Path('new')", "OUT.mkdir(exist_ok=True), NEW", "", MANY, None),

@@ -64,6 +64,7 @@ class Module:
         # What the `__main__` block assigns, and which functions assign each global.
         self.assigned_in_main: set[str] = set()
         self.assigned_by: defaultdict[str, set[str]] = defaultdict(set)
+        self.assigned_by_methods_of: defaultdict[str, set[str]] = defaultdict(set)
         self.own_variables: set[str] = set()
         # The functions and classes, and the imported functions that the assignment of each global calls.
         self.definitions: set[str] = set()
@@ -89,7 +90,10 @@ class Module:
                 changed = {name for one in statement.body for name in assigned(one)} - local_names(statement)
                 for name in changed:
                     self.assigned_by[name].add(statement.name)
-            elif not isinstance(statement, ast.ClassDef):
+            elif isinstance(statement, ast.ClassDef):
+                for name in declared_global(statement):
+                    self.assigned_by_methods_of[name].add(statement.name)
+            else:
                 self.on_import.add(statement, self.imports)
                 self.own_variables.update(
                     it for node in ast.walk(statement) for it in variable_set_by(node, self.imports)
@@ -199,13 +203,17 @@ class ModuleState:
     def assigned_by_caller(self) -> set[str]:
         """The globals that tasks read, and that only code outside them and the import assigns."""
         runs = self.reached | self.reach(self.named_by(self.on_import()))
-        in_main = self.reach(self.named_by(self.in_main()))
+        named_in_main = set(self.named_by(self.in_main()))
+        in_main = self.reach(named_in_main)
         found = set()
         for owner, name in self.reached:
             module, is_main = self.modules[owner], owner == self.main
             functions = {(owner, function) for function in module.assigned_by.get(name, ())}
             by_others = functions and not functions & runs and (is_main or functions & in_main)
-            if name not in module.imports and (by_others or (is_main and name in module.assigned_in_main)):
+            by_methods = any((owner, kind) in named_in_main for kind in module.assigned_by_methods_of.get(name, ()))
+            if name not in module.imports and (
+                by_others or by_methods or (is_main and name in module.assigned_in_main)
+            ):
                 found.add(name if is_main else f"{owner}.{name}")
         return found
 

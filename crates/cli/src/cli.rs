@@ -5,6 +5,7 @@ pub(crate) use antfarm_cli_support::Global;
 use antfarm_drill::Drill;
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 
+use crate::chaos::{Chaos, Gate};
 use crate::commands::{
     check::Check, cluster::Cluster, completions::Completions, config::Config, debug::DebugArgs, events::Events,
     fence::Fence, forager::Forager, graph::Graph, keeper::Keeper, keeper::Sentry, man::Man, node::Node, queen::Queen,
@@ -35,6 +36,7 @@ pub(crate) struct Cli {
 #[derive(Debug, Subcommand)]
 enum Command {
     Dev(Dev),
+    Chaos(Chaos),
     Check(Check),
     Submit(Submit),
     Graph(Graph),
@@ -61,6 +63,8 @@ enum Command {
     Keeper(Keeper),
     #[command(hide = true)]
     Sentry(Sentry),
+    #[command(hide = true)]
+    Gate(Gate),
 }
 
 impl Cli {
@@ -80,6 +84,8 @@ impl Cli {
         let global = &self.global;
         match &self.command {
             Command::Dev(dev) => dev.run(global, console),
+            Command::Chaos(chaos) => chaos.run(global, console),
+            Command::Gate(gate) => gate.run(),
             Command::Queen(queen) => queen.run(),
             Command::Check(check) => check.run(console),
             Command::Submit(submit) => submit.run(global, console),

@@ -9,6 +9,7 @@ mod banner;
 mod exec;
 mod failover;
 mod leader;
+mod options;
 mod outputs;
 mod resources;
 mod scheduling;
@@ -18,12 +19,11 @@ mod starts;
 use std::path::{Path, PathBuf};
 
 use antfarm_cli_support::cluster_dir::ClusterDir;
-use antfarm_cli_support::local_cluster::layout::{Engine, Layout};
+use antfarm_cli_support::local_cluster::layout::Layout;
 use antfarm_cli_support::local_cluster::supervise::{Group, Pids, Supervision};
 use antfarm_cli_support::profile;
 use antfarm_env::{Env, SystemEnvironment};
-use antfarm_forager::{Capacity, INSTALL_LABEL, Secrets};
-use antfarm_model::{Name, Resources};
+use antfarm_forager::Secrets;
 use anyhow::Context;
 use clap::Args;
 use tempfile::TempDir;
@@ -38,15 +38,16 @@ use crate::exit::{Exit, Stop};
 use crate::input::bundle::SizeLimits;
 use crate::input::conversion_args::ConversionArgs;
 use crate::input::graph_file::Submission;
-use crate::input::programs;
 use crate::input::run_args::RunArgs;
-use crate::input::tools_file::{self, Tool};
+use crate::input::tools_file::Tool;
 use crate::interrupts::Interrupts;
 
 use banner::Cluster;
+pub(crate) use exec::apply_tools;
 use failover::Failover;
+pub(crate) use failover::wait_for_daemons;
+pub(crate) use options::{ClusterArgs, Specs};
 use outputs::Outputs;
-use scheduling::{SchedulingArgs, check_requires};
 
 /// Run a local cluster for development
 ///
@@ -57,50 +58,15 @@ use scheduling::{SchedulingArgs, check_requires};
 /// With --exec, it submits the graphs, waits for them, prints a summary and stops the cluster.
 #[derive(Debug, Args)]
 #[command(after_long_help = include_str!("help/dev.txt"))]
-#[expect(clippy::struct_excessive_bools, reason = "they are independent flags")]
 pub(crate) struct Dev {
-    /// Number of queens
-    #[arg(long, value_name = "N", default_value_t = 3, value_parser = clap::value_parser!(u16).range(1..=9))]
-    queens: u16,
-    /// Number of foragers
-    #[arg(long, value_name = "N", default_value_t = 3, value_parser = clap::value_parser!(u16).range(0..=99))]
-    foragers: u16,
-    /// Concurrent attempts per forager
-    #[arg(long, value_name = "N", default_value_t = 8, value_parser = clap::value_parser!(u32).range(1..))]
-    slots: u32,
-    /// Attempts that each forager queues beyond its slots, to start as soon as a slot is free (automatic if omitted)
-    #[arg(long, value_name = "N")]
-    prefetch: Option<u32>,
-    /// Capacity of each forager, such as cpus=8, memory=16GiB or gpus=2; repeatable [default: all CPUs, and an equal
-    /// part of the memory and GPUs]
-    #[arg(long, value_name = "NAME=AMOUNT")]
-    resource: Vec<Resources>,
     #[command(flatten)]
-    scheduling: SchedulingArgs,
+    cluster: ClusterArgs,
     /// Directory for the cluster's data, kept and reused on the next start [default: a temporary one]
     #[arg(long, value_name = "DIR")]
     dir: Option<PathBuf>,
     /// Queen N listens on this port + N, and on this port + 100 + N for the other queens
     #[arg(long, value_name = "PORT", default_value_t = 7100, value_parser = clap::value_parser!(u16).range(1..=65_000))]
     base_port: u16,
-    /// Storage engine of the queens [default: the one that --dir has, else segments]
-    #[arg(long, value_enum)]
-    engine: Option<Engine>,
-    /// Use TLS and tokens, and write client.env into --dir. A --dir that has this file stays secure
-    #[arg(long)]
-    secure: bool,
-    /// Tools file (TOML); manifests are applied to the cluster, and commands to all foragers
-    #[arg(long, value_name = "FILE")]
-    tools: Option<PathBuf>,
-    /// Let nodes with `run` execute shell commands, in the current directory unless they have files, inputs or outputs
-    #[arg(long)]
-    allow_shell: bool,
-    /// Let those commands install their dependencies, such as the packages of Python tasks, below --dir
-    #[arg(long, requires = "allow_shell")]
-    allow_install: bool,
-    /// Give the foragers a secret for nodes that list NAME under `secrets`; FILE holds its value. Repeatable
-    #[arg(long, value_name = "NAME=FILE", requires = "allow_shell")]
-    secret: Vec<String>,
     /// Start from this backup; its schedules and open graphs are paused
     #[arg(long, value_name = "FILE")]
     restore: Option<PathBuf>,
@@ -125,14 +91,11 @@ pub(crate) struct Dev {
 impl Dev {
     pub(crate) fn run(&self, global: &Global, console: &Console) -> anyhow::Result<Exit> {
         // Read the files first, so that their errors are reported without waiting for a cluster.
-        let tools = self.tools.as_deref().map(tools_file::read).transpose()?.unwrap_or_default();
-        if let Some(file) = &self.tools {
-            programs::check_all(&file.display().to_string(), &tools)?;
-        }
+        let tools = self.cluster.tools()?;
         if self.exec.is_empty() && self.run.is_set() {
             return Err(Stop::usage("--param and --unique require --exec"));
         }
-        if self.kill_leader && (self.queens < 3 || self.foragers == 0) {
+        if self.kill_leader && (self.cluster.queens < 3 || self.cluster.foragers == 0) {
             return Err(Stop::usage(
                 "--kill-leader needs a forager, and at least 3 queens so that a majority survives",
             ));
@@ -141,50 +104,20 @@ impl Dev {
         let read =
             |file: &PathBuf| Submission::read(file, self.conversion.format, &conversion, self.run.options(file)?);
         let mut submissions = self.exec.iter().map(read).collect::<anyhow::Result<Vec<_>>>()?;
-        self.check_shell(&submissions)?;
-        let mut scheduling = self.scheduling.scheduling(self.foragers)?;
-        for labels in scheduling.labels.iter_mut().filter(|_| self.allow_install) {
-            labels.insert(Name::new(INSTALL_LABEL)?, true.to_string());
-        }
-        submissions.iter().try_for_each(|submission| check_requires(&scheduling, submission))?;
-        let secrets = secrets::parse(&self.secret)?;
-        submissions.iter().try_for_each(|submission| secrets::check_used(&secrets, submission))?;
+        let (layout, secrets) = self.cluster.layout_for(&submissions)?;
         submissions.iter_mut().try_for_each(|submission| submission.pack(SizeLimits::DEFAULT, console))?;
         self.download.as_deref().map(Target::create).transpose()?;
         let backup = self.restore.as_deref().map(LoadedBackup::read).transpose()?;
         let (dir, _temporary) = create_directory(self.dir.as_deref())?;
         let layout = Layout {
             dir: dir.canonicalize().context("cannot resolve the path of the cluster's directory")?,
-            queens: self.queens,
-            foragers: self.foragers,
-            slots: self.slots,
-            prefetch: self.prefetch,
             base_port: self.base_port,
-            engine: self.engine,
-            secure: self.secure || ClusterDir(dir).client_env().exists(),
-            scheduling,
-            ..Layout::default()
+            secure: layout.secure || ClusterDir(dir).client_env().exists(),
+            ..layout
         };
         let _ports = layout.reserve_ports()?;
         profile::warn(console);
         daemon::block_on(self.run_cluster(&layout, (&tools, secrets), (submissions, backup), global, console))
-    }
-
-    /// Refuses a graph with `run` nodes unless `--allow-shell` is set, because those nodes would wait forever.
-    fn check_shell(&self, submissions: &[Submission]) -> anyhow::Result<()> {
-        if self.allow_shell || self.foragers == 0 {
-            return Ok(());
-        }
-        for (file, submission) in self.exec.iter().zip(submissions) {
-            if let Some(node) = submission.graph.nodes.iter().find(|node| node.runs_shell()) {
-                return Err(Stop::usage(format!(
-                    "{}: the node {} runs a shell command; add --allow-shell, which sets `allow_shell` on the foragers",
-                    file.display(),
-                    node.id
-                )));
-            }
-        }
-        Ok(())
     }
 
     async fn run_cluster(
@@ -196,7 +129,6 @@ impl Dev {
         console: &Console,
     ) -> anyhow::Result<Exit> {
         let env = Env::new(SystemEnvironment::current());
-        let capacities = resources::capacities(&self.resource, &Capacity::detect(&env), self.foragers)?;
         let interrupts = Interrupts::listen()?;
         let supervision = Supervision {
             pids: Pids::default(),
@@ -204,14 +136,8 @@ impl Dev {
             quiet: false,
             interrupts: interrupts.clone(),
         };
-        let shell_cwd = self.allow_shell.then(std::env::current_dir).transpose();
-        let shell_cwd = shell_cwd.context("--allow-shell: cannot resolve the current directory")?;
-        // A restored cluster gets this store too, so it cannot change the objects of the cluster that was backed up.
-        let store = layout.create_store()?;
-        let queen_specs = layout.write_queens_with(&env, Some(&store))?;
-        let programs: Vec<_> = tools.iter().map(|tool| tool.base.clone()).collect();
-        let forager_specs =
-            layout.write_foragers_with(&programs, shell_cwd.as_deref(), &secrets, Some(&store), &capacities)?;
+        let Specs { queens: queen_specs, foragers: forager_specs } =
+            self.cluster.write(layout, (tools, &secrets), self.cluster.allow_shell, &env)?;
         if let Some(backup) = backup {
             Box::pin(backup.restore_local(&queen_specs[0].config, console)).await?;
         }

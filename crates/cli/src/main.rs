@@ -1,5 +1,6 @@
 //! The `antfarm` binary: the cluster's daemons and its command-line client.
 
+mod chaos;
 mod cli;
 mod commands;
 mod daemon;

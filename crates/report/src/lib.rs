@@ -2,6 +2,7 @@
 
 mod distribution;
 mod gap;
+mod junit;
 mod markup;
 mod page;
 mod spread;
@@ -9,6 +10,8 @@ mod timeline;
 
 pub use distribution::Distribution;
 pub use gap::{Write, longest_gap};
+#[doc(hidden)]
+pub use junit::{TestCase, TestOutcome, TestSuite};
 pub use page::{Block, Page, Table};
 pub use spread::{Spread, format_ms, millis};
 pub use timeline::{Lane, Mark, Timeline, Tone};

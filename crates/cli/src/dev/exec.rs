@@ -44,7 +44,7 @@ const RERUN_HINT: &str = "to run it under a new id, add --unique (that repeats w
 const MAX_COUNTED: u32 = 20_000;
 
 /// Declares the tools as soon as the cluster has a leader.
-pub(super) async fn apply_tools(
+pub(crate) async fn apply_tools(
     client: &Client,
     tools: &[Tool],
     queens: &[Spec],

@@ -78,13 +78,7 @@ impl Failover {
 
     /// Waits for all daemons. A leader needs only a majority, which its death could take away.
     pub(super) async fn wait_for_cluster(&self, client: &Client) -> anyhow::Result<()> {
-        let all = Page { limit: Some(Page::MAX_LIMIT), ..Page::default() };
-        until("not all queens and foragers have started", async || {
-            client.list_foragers(&all).await.ok().filter(|page| page.foragers.len() >= self.foragers)?;
-            let members = client.show_cluster().await.ok()?.members;
-            members.iter().all(|member| member.applied_index > Some(0)).then_some(())
-        })
-        .await
+        wait_for_daemons(client, self.foragers).await
     }
 
     /// Kills the leader midway through the graphs, and waits for the next one. Returns `None` if they end first.
@@ -117,6 +111,17 @@ impl Failover {
         let tally = self.logs.tally(kill.as_ref().map_or(Duration::MAX, |kill| kill.at))?;
         Ok(Verdict { passed: tally.ended_after_kill > 0 && tally.started_twice.is_empty(), kill, tally })
     }
+}
+
+/// Waits until all queens and this many foragers have joined the cluster.
+pub(crate) async fn wait_for_daemons(client: &Client, foragers: usize) -> anyhow::Result<()> {
+    let all = Page { limit: Some(Page::MAX_LIMIT), ..Page::default() };
+    until("not all queens and foragers have started", async || {
+        client.list_foragers(&all).await.ok().filter(|page| page.foragers.len() >= foragers)?;
+        let members = client.show_cluster().await.ok()?.members;
+        members.iter().all(|member| member.applied_index > Some(0)).then_some(())
+    })
+    .await
 }
 
 async fn until<T>(failure: &str, mut find: impl AsyncFnMut() -> Option<T>) -> anyhow::Result<T> {

@@ -6,7 +6,7 @@ use clap::Command;
 
 /// The commands, grouped by purpose.
 pub(super) const GROUPS: [(&str, &[&str]); 5] = [
-    ("Try it on this machine", &["dev", "bench"]),
+    ("Try it on this machine", &["dev", "chaos", "bench"]),
     ("Graphs", &["check", "submit", "graph", "node", "schedule", "events"]),
     ("Cluster", &["cluster", "forager", "tool", "store", "token", "drill", "debug"]),
     ("For tool scripts", &["fence"]),

@@ -81,6 +81,12 @@ impl Submission {
             return Self::checked(path, name, json.as_bytes(), options);
         }
         options.id.clone_from(&conversion.id);
+        Self::of_source(path, source, options)
+    }
+
+    /// Validates a graph in YAML or JSON that has been read from `path`.
+    pub(crate) fn of_source(path: &Path, source: Source, mut options: ReadOptions) -> anyhow::Result<Self> {
+        let Source { name, bytes } = &source;
         let language = options.format;
         options.includes = document::Includes::of_document(bytes, &LOCAL_LIMITS, language, &mut source::beside(path));
         let checked = Self::checked(path, name, bytes, options).map_err(|error| {
@@ -135,13 +141,18 @@ impl Submission {
             let (file, error) = (&self.file, Fault { position, ..error });
             Stop::refused(format!("{file} was not submitted: its files cannot be packed\n  {file}:{error}"))
         })?;
-        if let Some(Packed { datasets, .. }) = self.bundle.as_ref().filter(|it| !it.datasets.is_empty())
-            && let Some(mut tree) = self.tree()
-        {
-            datasets::replace_paths(&mut tree, datasets);
-            self.body = if self.is_ndjson { body::ndjson(&tree) } else { body::json(&tree) };
+        if self.bundle.as_ref().is_some_and(|packed| !packed.datasets.is_empty()) {
+            self.rewrite(|_| ());
         }
         Ok(())
+    }
+
+    /// Makes the request body from the file again, with the datasets and with the changes of `edit`.
+    pub(crate) fn rewrite(&mut self, edit: impl FnOnce(&mut Tree<'_>)) {
+        let Some(mut tree) = self.tree() else { return };
+        datasets::replace_paths(&mut tree, self.bundle.as_ref().map_or(&[], |packed| &packed.datasets));
+        edit(&mut tree);
+        self.body = if self.is_ndjson { body::ndjson(&tree) } else { body::json(&tree) };
     }
 
     /// Submits the graph with its bundle; retries are safe, because submission is idempotent. Adds positions in the file
@@ -219,7 +230,8 @@ impl Submission {
         warnings.into_iter().map(|Fault { path, message, .. }| WarningView { path, message }).collect()
     }
 
-    fn tree(&self) -> Option<Tree<'_>> {
+    /// The document with its parameters filled in. `None` for a converted workflow.
+    pub(crate) fn tree(&self) -> Option<Tree<'_>> {
         document::expand(self.text.as_ref()?, &LOCAL_LIMITS, &self.options).ok()
     }
 

@@ -1,6 +1,7 @@
 //! Tests of the command line: its input, output and exit statuses.
 
 mod bench;
+mod chaos;
 mod check;
 mod completions;
 mod debug_bundle;

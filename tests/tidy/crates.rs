@@ -64,6 +64,7 @@ const MAY_DEPEND_ON: [(&str, &[&str]); 26] = [
             "planted",
             "queen",
             "replication",
+            "report",
             "scheduler",
             "storage",
             "store",

@@ -16,6 +16,7 @@ mod gate;
 mod inject;
 mod launch;
 mod observation;
+mod other_machine;
 mod process;
 mod report;
 mod search;

@@ -38,6 +38,7 @@ __all__ = [
     "TemporaryFailure",
     "UnsupportedValue",
     "approval",
+    "chaos",
     "current_attempt",
     "dev",
     "errors",
@@ -47,7 +48,7 @@ __all__ = [
     "tool",
 ]
 
-_LAZY = {"Client": ".client", "DevCluster": ".local", "dev": ".local", "Run": ".tasks.submit.run"}
+_LAZY = {"chaos": ".trials", "Client": ".client", "DevCluster": ".local", "dev": ".local", "Run": ".tasks.submit.run"}
 
 
 def _load(name: str) -> Any:
@@ -74,5 +75,6 @@ if TYPE_CHECKING:
     from .client import Client
     from .local import DevCluster, dev
     from .tasks.submit.run import Run
+    from .trials import chaos
 else:
     __getattr__ = _load

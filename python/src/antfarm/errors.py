@@ -37,7 +37,15 @@ class DownloadError(AntfarmError):
 
 
 class DevClusterError(AntfarmError):
-    """A local cluster could not be started."""
+    """A local cluster could not be started, or a chaos test could not be made on it."""
+
+
+class ChaosFailure(AntfarmError, AssertionError):
+    """A graph did not survive a fault of `antfarm.chaos`. `report` is the JSON of the whole test."""
+
+    def __init__(self, message: str, report: dict[str, Any]) -> None:
+        super().__init__(message)
+        self.report = report
 
 
 @dataclass(frozen=True)

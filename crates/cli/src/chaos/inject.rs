@@ -18,18 +18,11 @@ use tokio::sync::watch;
 use tokio::time::timeout;
 
 use super::cluster::Cluster;
-use super::extra::{ExtraAttempt, copy_directory, with_own_directories};
+use super::extra::{ExtraAttempt, with_own_directories};
 use super::fault::{Fault, Kind};
 use super::launch::{Answer, Launch};
+use super::other_machine::OtherMachine;
 use crate::exit::describe;
-use crate::output::words;
-
-/// The largest working directory that is copied to move a node.
-const MAX_MOVED_FILES: usize = 20_000;
-const MAX_MOVED_BYTES: u64 = 256 << 20;
-
-/// How many of the files that a moved program left behind are named.
-const MAX_NAMED: usize = 3;
 
 /// A fault with the evidence that it happened, or the reason why it did not.
 #[derive(Debug, Clone, Serialize)]
@@ -52,8 +45,8 @@ pub(super) struct Injector<'a> {
     started: RefCell<Vec<(String, PathBuf)>>,
     /// Has a directory for each fault.
     scratch: TempDir,
-    /// For each moved instance, the copy of its shared working directory and the files in it.
-    snapshots: BTreeMap<String, (PathBuf, Vec<String>)>,
+    /// Where each moved instance runs.
+    machines: BTreeMap<String, OtherMachine>,
     has_graph_ended: watch::Sender<bool>,
     /// How long a copy stays paused at most, because the later steps may wait for a lock that it holds.
     longest_pause: Duration,
@@ -80,29 +73,23 @@ impl Waiting {
 
 impl<'a> Injector<'a> {
     pub(super) fn new(cluster: &'a Cluster, faults: &[Fault], longest_pause: Duration) -> anyhow::Result<Self> {
-        let (injected, started, snapshots) = Default::default();
+        let (injected, started, machines) = Default::default();
         Ok(Self {
             cluster,
             pending: RefCell::new(faults.to_vec()),
             injected,
             started,
             scratch: TempDir::new_in(cluster.dir())?,
-            snapshots,
+            machines,
             has_graph_ended: watch::Sender::new(false),
             longest_pause,
         })
     }
 
-    /// Copies the shared working directory of an instance that will be moved. Call this before the graph starts.
-    pub(super) async fn take_snapshot(&mut self, fault: &Fault, cwd: &Path) {
-        let copy = async {
-            ensure!(!self.cluster.dir().starts_with(cwd), "its working directory contains the temporary directory");
-            let files = list(cwd).with_context(|| format!("cannot copy {}", cwd.display()))?;
-            let to = self.scratch.path().join(format!("snapshot-{}", self.snapshots.len()));
-            Ok((copy_directory(cwd, &to).await?, files))
-        };
-        match copy.await {
-            Ok(snapshot) => drop(self.snapshots.insert(fault.instance.clone(), snapshot)),
+    /// Prepares the directories of an instance that will be moved. Call this before the graph starts.
+    pub(super) async fn prepare_move(&mut self, fault: &Fault, shared_cwd: Option<&Path>) {
+        match OtherMachine::create(self.scratch.path(), shared_cwd).await {
+            Ok(machine) => drop(self.machines.insert(fault.instance.clone(), machine)),
             Err(error) => {
                 self.pending.get_mut().retain(|pending| pending != fault);
                 self.record(fault.clone(), Err(error));
@@ -122,13 +109,9 @@ impl<'a> Injector<'a> {
             let evidence = format!("{} did not start or did not end", fault.instance);
             let mut injected =
                 found.unwrap_or(Injected { fault: fault.clone(), confirmed: false, evidence, duration: None });
-            if let Some((copy, before)) = self.snapshots.get(&fault.instance).filter(|_| fault.kind == Kind::Move) {
-                let left: Vec<_> =
-                    list(copy).into_iter().flatten().filter(|file| before.binary_search(file).is_err()).collect();
-                if !left.is_empty() {
-                    let names = words::listed(&left[..left.len().min(MAX_NAMED)], left.len());
-                    injected.evidence = format!("{}, and left {names} there", injected.evidence);
-                }
+            let machine = self.machines.get(&fault.instance).filter(|_| fault.kind == Kind::Move);
+            if let Some(names) = machine.and_then(OtherMachine::new_files) {
+                injected.evidence = format!("{}, and left {names} there", injected.evidence);
             }
             injected
         };
@@ -142,6 +125,7 @@ impl<'a> Injector<'a> {
         let Some(mut launch) = read.ok().and_then(|_| serde_json::from_str::<Launch>(&line).ok()) else { return };
         launch.change("ANTFARM_FENCE", |fence| 2 * fence);
         let instance = launch.instance();
+        self.machines.values().for_each(OtherMachine::hide_if_ended);
         self.started.borrow_mut().push((instance.clone(), launch.cwd.clone()));
         let faults = self.pending.borrow_mut().extract_if(.., |fault| fault.instance == instance).collect::<Vec<_>>();
         let (of_cluster, of_program): (Vec<_>, Vec<_>) =
@@ -172,7 +156,7 @@ impl<'a> Injector<'a> {
     async fn inject(&self, fault: &Fault, gate: &mut Waiting) -> anyhow::Result<(String, Option<Duration>)> {
         let (name, scratch) = (&fault.instance, TempDir::new_in(self.scratch.path())?.keep());
         if fault.kind == Kind::Move {
-            return Ok((self.relocate(name, gate, &scratch).await?, None));
+            return Ok((self.relocate(name, gate).await?, None));
         }
         let mut launch = gate.launch.clone();
         launch.change("ANTFARM_FENCE", |fence| fence - 1);
@@ -230,41 +214,22 @@ impl<'a> Injector<'a> {
         Ok(format!("a copy of {instance} was paused {when} {until}, while a newer copy ran{end}"))
     }
 
-    async fn relocate(&self, instance: &str, gate: &mut Waiting, scratch: &Path) -> anyhow::Result<String> {
-        gate.launch.environment.insert("TMPDIR".to_owned(), scratch.display().to_string());
-        let snapshot = self.snapshots.get(instance).map(|(copy, _)| copy.clone());
-        let what = if snapshot.is_some() { "working directory" } else { "temporary directory" };
-        snapshot.into_iter().for_each(|copy| gate.launch.set_cwd(copy));
-        if gate.launch.is_worker {
-            let reply = ExtraAttempt::start(&gate.launch).await?.reply().await?;
-            gate.answer(&Answer::Reply(reply)).await;
+    async fn relocate(&self, instance: &str, gate: &mut Waiting) -> anyhow::Result<String> {
+        let machine = self.machines.get(instance).context("its directories were not prepared")?;
+        let what = machine.enter(&mut gate.launch);
+        if !gate.launch.is_worker {
+            // The gate becomes the program.
+            machine.is_used_by(gate.connection.as_ref().and_then(|it| it.peer_cred().ok()?.pid()));
+            return Ok(format!("{instance} ran as on another machine, with its own {what}"));
         }
-        let how = if gate.launch.is_worker { " in a new worker" } else { "" };
-        Ok(format!("{instance} ran{how} as on another machine, where it had its own {what}"))
+        let reply = ExtraAttempt::start(&gate.launch).await?.reply().await?;
+        machine.hide();
+        gate.answer(&Answer::Reply(reply)).await;
+        Ok(format!("{instance} ran as on another machine, with a new worker and its own {what}"))
     }
 }
 
 /// The end of a sentence about an older copy. It may fail, for example at a fence.
 fn ending(outcome: anyhow::Result<()>) -> String {
     outcome.err().map(|error| format!("; the older one did not succeed: {error}")).unwrap_or_default()
-}
-
-/// The paths of the files below a directory. Fails if it exceeds the limits for a copy.
-fn list(root: &Path) -> anyhow::Result<Vec<String>> {
-    let (mut files, mut directories, mut bytes) = (Vec::new(), vec![PathBuf::new()], 0);
-    while let Some(directory) = directories.pop() {
-        for entry in root.join(&directory).read_dir()? {
-            let (path, metadata) = entry.and_then(|it| Ok((directory.join(it.file_name()), it.metadata()?)))?;
-            bytes += metadata.len();
-            if metadata.is_dir() {
-                directories.push(path)
-            } else {
-                files.push(path.display().to_string())
-            }
-            let is_small = files.len() <= MAX_MOVED_FILES && bytes <= MAX_MOVED_BYTES;
-            ensure!(is_small, "it has more than {MAX_MOVED_FILES} files or {}", words::bytes(MAX_MOVED_BYTES));
-        }
-    }
-    files.sort();
-    Ok(files)
 }

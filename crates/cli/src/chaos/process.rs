@@ -11,7 +11,7 @@ use tokio::process::{Child, Command};
 const MARK_VARIABLE: &str = "ANTFARM_RUN";
 
 /// How much of the output is quoted.
-const LAST_LINES: usize = 5;
+const LAST_LINES: usize = 10;
 const LAST_BYTES: u64 = 2 << 10;
 
 /// Dropping it kills the program and its descendants.

@@ -13,8 +13,8 @@ use crate::escape;
 use crate::exit::Stop;
 use crate::input::graph_file::Submission;
 use crate::input::run_args::ParamArgs;
-use crate::input::tools_file::Tool;
 use crate::input::source::Source;
+use crate::input::tools_file::Tool;
 
 #[derive(Debug, Args)]
 pub(super) struct SubjectArgs {

@@ -75,11 +75,11 @@ impl<'a> Runner<'a> {
         let (cluster, client) = (self.cluster, &self.cluster.client);
         let mut injector = Injector::new(cluster, faults, self.clean_time * 3 / 2 + Duration::from_secs(1))?;
         for fault in faults {
-            let cwd = self.program(&fault.instance).and_then(|program| program.shared_cwd.as_ref());
+            let cwd = self.program(&fault.instance).and_then(|program| program.shared_cwd.as_deref());
             if fault.kind.is_of_cluster() {
                 cluster.wait_for_queens().await?;
-            } else if let Some(cwd) = cwd.filter(|_| fault.kind == Kind::Move) {
-                injector.take_snapshot(fault, cwd).await;
+            } else if fault.kind == Kind::Move {
+                injector.prepare_move(fault, cwd).await;
             }
         }
         self.submit(&id, faults).await?;

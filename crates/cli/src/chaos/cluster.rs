@@ -12,6 +12,7 @@ use antfarm_client::api::StoreStatus;
 use antfarm_client::views::LeaderView;
 use antfarm_env::{Env, SystemEnvironment};
 use antfarm_forager::Secrets;
+use antfarm_model::Span;
 use anyhow::{Context as _, ensure};
 use rustix::process::{Pid, Signal, kill_process};
 use tempfile::TempDir;
@@ -30,6 +31,7 @@ const OUTAGE: Duration = Duration::from_secs(1);
 
 /// How long to wait for a new leader, or for a queen that restarts.
 const TIMEOUT: Duration = Duration::from_secs(30);
+const REQUEST_TIMEOUT: Span = Span(120_000);
 const POLL_INTERVAL: Duration = Duration::from_millis(25);
 
 pub(super) struct Cluster {
@@ -81,6 +83,8 @@ impl Cluster {
         }
         // Stubs are shell commands.
         let specs = args.write(&layout, (&tools, &secrets), true, &env)?;
+        // The programs under test may keep the machine too busy for an election.
+        let global = &Global { timeout: global.timeout.max(REQUEST_TIMEOUT), ..global.clone() };
         let queens = layout.urls().into_iter().map(|url| connection::client(&layout.credentials(global), &[url]));
         let (queens, client) = (queens.collect::<anyhow::Result<_>>()?, layout.client(global)?);
         let groups = [

@@ -147,7 +147,7 @@ nodes:
             4:58: nodes.b.array.count: must be a whole number, not a string
             5:25: nodes.c.retries: must be a whole number from 0 to 1000, not -1
             5:36: nodes.c.array: is missing the required field count
-            6:6: nodes.d: must be a map with tool, args, after, deadline, not_before, timeout, retries, pin, array, for_each, when, run, shell, output, requires, inputs, outputs, if, graph, approval, optional, backoff, description, resources, effects, cost_class, persistent, near_inputs, secrets, keep_on_failure, read_only_inputs, not a list"#]],
+            6:6: nodes.d: must be a map with tool, args, after, deadline, not_before, timeout, retries, pin, array, for_each, when, run, shell, output, requires, inputs, outputs, if, graph, approval, optional, backoff, description, resources, effects, cost_class, persistent, near_inputs, secrets, keep_on_failure, read_only_inputs, attachments, fresh_workers, not a list"#]],
     );
 }
 

@@ -40,7 +40,7 @@ fn errors_in_ndjson_nodes_are_reported_with_their_line_number() {
             2:21: nodes[0].tool: must be a string; put it in quotes: "1"
             3:1: nodes[1]: has no id, which is required for a node in a list
             4:8: nodes[2].id: the id "a" is already used by nodes[0]
-            5:1: nodes[3]: must be a map with id, tool, args, after, deadline, not_before, timeout, retries, pin, array, for_each, when, run, shell, output, requires, inputs, outputs, if, graph, approval, optional, backoff, description, resources, effects, cost_class, persistent, near_inputs, secrets, keep_on_failure, read_only_inputs, not a list"#]],
+            5:1: nodes[3]: must be a map with id, tool, args, after, deadline, not_before, timeout, retries, pin, array, for_each, when, run, shell, output, requires, inputs, outputs, if, graph, approval, optional, backoff, description, resources, effects, cost_class, persistent, near_inputs, secrets, keep_on_failure, read_only_inputs, attachments, fresh_workers, not a list"#]],
     );
 }
 

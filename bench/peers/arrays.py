@@ -16,7 +16,7 @@ from subprocess import check_output
 from typing import Any
 from urllib.request import urlopen
 
-from blake3 import blake3  # type: ignore[import-not-found]
+from blake3 import blake3
 
 from antfarm import Client, Graph, dev, task
 from antfarm.local import find_binary

@@ -107,7 +107,7 @@ impl Chaos {
             quiet: true,
             interrupts: interrupts.clone(),
         };
-        let cluster = Cluster::start(&self.cluster, layout, tools, global, &supervision)?;
+        let cluster = Cluster::start(&self.cluster, layout, tools, !subject.stubs.is_empty(), global, &supervision)?;
         let report = tokio::select! {
             report = Box::pin(self.search(&cluster, subject, console)) => report,
             () = interrupts.reach(1) => Err(Stop::unknown("the test was interrupted")),

@@ -52,7 +52,7 @@ def chaos(
             command += [f"--{flag}={node}={json.dumps(value)}" for node, value in (values or {}).items()]
         with (scratch / "report").open("wb") as report, (scratch / "errors").open("wb") as errors:
             process = subprocess.Popen(
-                [*command, *map(os.fspath, args)],
+                [*command, *args],
                 stdin=subprocess.DEVNULL,
                 stdout=report,
                 stderr=errors,
@@ -102,7 +102,7 @@ class _Hooks:
                 message = f"it returned {value!r}"
         except (KeyboardInterrupt, SystemExit):
             raise
-        except BaseException as error:  # `pytest.fail` raises no `Exception`
+        except BaseException as error:  # noqa: BLE001 - `pytest.fail` raises no `Exception`
             message = "".join(traceback.format_exception_only(error))
         (self.scratch / "message").write_text(message, "utf-8", "replace")
         os.write(self.replies, b"1\n" if message else b"0\n")

@@ -13,7 +13,7 @@ def pages():
 @task(effects="idempotent")
 def bill(page, ledger, has_key):
     attempt = current_attempt()
-    name = attempt.idempotency_key.replace("/", "-") if has_key else str(attempt.fence)
+    name = attempt.idempotency_key.replace("/", "-") if has_key else f"{attempt.item_index}-{attempt.fence}"
     Path(ledger, name).touch()
     return len(page)
 

@@ -65,6 +65,7 @@ impl Cluster {
         args: &ClusterArgs,
         (layout, secrets): (Layout, Secrets),
         mut tools: Vec<Tool>,
+        has_stubs: bool,
         global: &Global,
         supervision: &Supervision,
     ) -> anyhow::Result<Self> {
@@ -72,7 +73,9 @@ impl Cluster {
         let dir =
             tempfile::Builder::new().prefix("antfarm-chaos-").permissions(Permissions::from_mode(0o700)).tempdir();
         let (dir, env) = (dir.context("cannot create a temporary directory")?, Env::new(SystemEnvironment::current()));
-        let (layout, ports) = Layout { dir: dir.path().canonicalize()?, ..layout }.on_reserved_ports(&env)?;
+        // Stubs are shell commands. Without --allow-shell, a token keeps other local users from running their own.
+        let secure = layout.secure || (has_stubs && !args.allow_shell);
+        let (layout, ports) = Layout { dir: dir.path().canonicalize()?, secure, ..layout }.on_reserved_ports(&env)?;
         let socket = layout.dir.join("gate");
         let listener = UnixListener::bind(&socket).with_context(|| format!("cannot listen on {}", socket.display()))?;
         let gate = Prefix::new(&socket)?;
@@ -81,8 +84,7 @@ impl Cluster {
                 *command = gate.before(command.iter().map(String::as_str), tool.base.options.persistent);
             }
         }
-        // Stubs are shell commands.
-        let specs = args.write(&layout, (&tools, &secrets), true, &env)?;
+        let specs = args.write(&layout, (&tools, &secrets), args.allow_shell || has_stubs, &env)?;
         // The programs under test may keep the machine too busy for an election.
         let global = &Global { timeout: global.timeout.max(REQUEST_TIMEOUT), ..global.clone() };
         let queens = layout.urls().into_iter().map(|url| connection::client(&layout.credentials(global), &[url]));

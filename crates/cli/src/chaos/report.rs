@@ -121,7 +121,9 @@ impl Report {
     pub(super) fn text(&self) -> String {
         let Table { titles, rows } = self.table();
         let mut table = table::Table::new(&titles);
-        rows.into_iter().for_each(|row| table.row(row));
+        for row in rows {
+            table.row(row);
+        }
         let mut explained = BTreeSet::new();
         let findings = self.findings.iter().filter(|finding| explained.insert(&finding.node)).map(Finding::text);
         let table = (!self.nodes.is_empty()).then(|| table.render());

@@ -28,7 +28,7 @@ pub(super) struct Observation {
 /// The first clean run, and what has differed from it in the other clean runs.
 pub(super) struct Reference {
     instances: BTreeMap<String, Parts>,
-    /// Instances with one of their parts, or with `None` if even their shape varies.
+    /// Nodes with one of their parts, or with `None` if even their shape varies. All instances count as one.
     varying: BTreeSet<(String, Option<String>)>,
 }
 
@@ -68,6 +68,13 @@ pub(super) async fn read(client: &Client, graph: &str) -> Result<BTreeMap<String
     Ok(instances)
 }
 
+/// The name without indexes, as in `each.send` for `each.2.send[0]`.
+fn node_of(instance: &str) -> String {
+    let name = instance.split_once('[').map_or(instance, |(name, _)| name);
+    let is_name = |(at, part): &(usize, &str)| *at == 0 || part.parse::<u32>().is_err();
+    name.split('.').enumerate().filter(is_name).map(|(_, part)| part).collect::<Vec<_>>().join(".")
+}
+
 fn add_values(parts: &mut Parts, pointer: &str, value: &Value) {
     let mut add = |key: &dyn std::fmt::Display, value| add_values(parts, &format!("{pointer}/{key}"), value);
     if let Some(items) = value.as_array().filter(|items| !items.is_empty()) {
@@ -89,7 +96,7 @@ impl Reference {
     pub(super) fn allow(&mut self, clean: &Observation) {
         let changes = clean.instances.iter().flat_map(|instances| changes(&self.instances, instances));
         let varying = changes.map(|(instance, part, values)| {
-            (instance.clone(), values.iter().all(Option::is_some).then(|| part.clone()))
+            (node_of(instance), values.iter().all(Option::is_some).then(|| part.clone()))
         });
         self.varying.extend(varying.collect::<Vec<_>>());
     }
@@ -106,7 +113,7 @@ impl Reference {
     /// Describes what is wrong with a run. The instances for which `is_ignored` holds are not compared.
     pub(super) fn differences(&self, run: &Observation, is_ignored: impl Fn(&str) -> bool) -> Vec<String> {
         let varies = |instance: &String, part: &String| {
-            [None, Some(part.clone())].into_iter().any(|part| self.varying.contains(&(instance.clone(), part)))
+            [None, Some(part.clone())].into_iter().any(|part| self.varying.contains(&(node_of(instance), part)))
         };
         let changes = run.instances.iter().flat_map(|instances| changes(&self.instances, instances));
         let mut changes = changes.filter(|(instance, part, _)| !is_ignored(instance) && !varies(instance, part));
@@ -144,6 +151,15 @@ mod tests {
             (instance.clone(), parts)
         });
         Observation { failures: Vec::new(), instances: Some(instances.collect()) }
+    }
+
+    #[test]
+    fn a_part_that_varies_in_one_instance_is_compared_in_none_of_its_node() {
+        let run = |first: u8, second: u8| observed(&json!({"each.0.pay[0]": first, "each.1.pay[0]": second}));
+        let mut reference = Reference::new(run(1, 2));
+        reference.allow(&run(3, 2));
+        assert_eq!(reference.varying(), ["the result of each.pay"]);
+        assert_eq!(reference.differences(&run(2, 1), |_| false), [""; 0]);
     }
 
     #[test]

@@ -22,6 +22,9 @@ const PAUSE_AT: &[f64] = &[0.0, 0.5];
 /// How often a time is halved because the program had ended by then.
 const MAX_HALVINGS: u32 = 3;
 
+/// How many more clean runs must agree before a difference only in results or outputs is a finding.
+const MAX_CONTROL_RUNS: u32 = 8;
+
 /// The number of mixes without `--minutes`, and of the faults of programs in one.
 const DEFAULT_MIXES: u32 = 4;
 const MAX_MIXED: usize = 3;
@@ -221,12 +224,16 @@ impl<'a> Search<'a> {
         self.settings.time.is_some_and(|time| self.began.elapsed() >= time)
     }
 
-    /// Runs a trial. A difference counts only if one more clean run has none, because a result with the time of day
-    /// can be equal in the first two.
+    /// Runs a trial. A difference counts only if further clean runs lack it, because a result that depends on the time
+    /// of day or on a race can be equal in the first two.
     async fn judge(&mut self, faults: &[Fault]) -> anyhow::Result<Trial> {
         self.show_progress(&faults.iter().map(Fault::to_string).collect::<Vec<_>>().join(" "));
         let (observation, faults) = self.runner.run(faults).await?;
-        if !self.differences(&observation).is_empty() {
+        let controls = if observation.failures.is_empty() { MAX_CONTROL_RUNS } else { 1 };
+        for _ in 0..controls {
+            if self.differences(&observation).is_empty() {
+                break;
+            }
             self.repeat_clean_run().await?;
         }
         let trial = Trial { faults, differences: self.differences(&observation) };

@@ -16,7 +16,7 @@ pub(super) struct Declared {
     pattern: String,
     pub(super) action: Action,
     pub(super) has_outputs: bool,
-    /// Its `effects` as written, or as a `defaults` has them.
+    /// Its `effects` as written.
     effects: Option<String>,
     is_bash: bool,
 }
@@ -155,11 +155,10 @@ done"#,
     }
 }
 
-/// `parent` has the pattern of the sub-graph's prefix, and the defaults that it inherits.
+/// `parent` has the pattern of the sub-graph's prefix, and the shell that it inherits.
 fn visit(graph: &mut Tree<'_>, parent: Option<&Declared>, act: &mut dyn FnMut(&mut Tree<'_>, &Declared)) {
-    let mut default = |name| field(graph, "defaults").and_then(|defaults| text(defaults, name));
-    let effects = default("effects").or_else(|| parent?.effects.clone());
-    let is_bash = default("shell").map_or(parent.is_some_and(|it| it.is_bash), |shell| shell == "bash");
+    let shell = field(graph, "defaults").and_then(|defaults| text(defaults, "shell"));
+    let is_bash = shell.map_or(parent.is_some_and(|it| it.is_bash), |shell| shell == "bash");
     let nodes: Vec<(String, &mut Tree<'_>)> = match field(graph, "nodes").map(|nodes| &mut nodes.value) {
         Some(Value::Map(entries)) => entries.iter_mut().map(|(key, node)| (key.text.to_string(), node)).collect(),
         Some(Value::List(items)) => items.iter_mut().filter_map(|node| Some((text(node, "id")?, node))).collect(),
@@ -172,7 +171,7 @@ fn visit(graph: &mut Tree<'_>, parent: Option<&Declared>, act: &mut dyn FnMut(&m
             pattern: parent.map_or_else(|| id.clone(), |parent| format!("{}.{id}", parent.pattern)),
             action: action.unwrap_or_else(|| Action::Tool(text(tree, "tool").unwrap_or_default())),
             has_outputs: field(tree, "outputs").is_some(),
-            effects: text(tree, "effects").or_else(|| effects.clone()),
+            effects: text(tree, "effects"),
             is_bash: text(tree, "shell").map_or(is_bash, |shell| shell == "bash"),
         };
         act(tree, &node);

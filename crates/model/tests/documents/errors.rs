@@ -73,7 +73,7 @@ fn a_graph_must_be_a_map_with_id_and_nodes() {
     check(
         "id: g\nnodes: {a: }",
         &expect![
-            "2:10: nodes.a: must be a map with tool, args, after, deadline, not_before, timeout, retries, pin, array, for_each, when, run, shell, output, requires, inputs, outputs, if, graph, approval, optional, backoff, description, resources, effects, cost_class, persistent, near_inputs, secrets, keep_on_failure, read_only_inputs, not null"
+            "2:10: nodes.a: must be a map with tool, args, after, deadline, not_before, timeout, retries, pin, array, for_each, when, run, shell, output, requires, inputs, outputs, if, graph, approval, optional, backoff, description, resources, effects, cost_class, persistent, near_inputs, secrets, keep_on_failure, read_only_inputs, attachments, fresh_workers, not null"
         ],
     );
     check(

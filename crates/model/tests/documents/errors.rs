@@ -80,7 +80,7 @@ fn a_graph_must_be_a_map_with_id_and_nodes() {
         "id: g\nnodes: [{tool: t}, 3, {id: 4, tool: t}, {id: '', tool: t}, {id: x, tool: t}, {id: x, tool: t}]",
         &expect![[r#"
             2:9: nodes[0]: has no id, which is required for a node in a list
-            2:20: nodes[1]: must be a map with id, tool, args, after, deadline, not_before, timeout, retries, pin, array, for_each, when, run, shell, output, requires, inputs, outputs, if, graph, approval, optional, backoff, description, resources, effects, cost_class, persistent, near_inputs, secrets, keep_on_failure, read_only_inputs, not a number
+            2:20: nodes[1]: must be a map with id, tool, args, after, deadline, not_before, timeout, retries, pin, array, for_each, when, run, shell, output, requires, inputs, outputs, if, graph, approval, optional, backoff, description, resources, effects, cost_class, persistent, near_inputs, secrets, keep_on_failure, read_only_inputs, attachments, fresh_workers, not a number
             2:28: nodes[2].id: must be a string; put it in quotes: "4"
             2:46: nodes[3].id: a name must not be empty
             2:83: nodes[5].id: the id "x" is already used by nodes[4]"#]],

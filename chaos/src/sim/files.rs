@@ -132,6 +132,16 @@ pub(super) fn start(harness: &Harness, plan: &Plan) {
     }
 }
 
+/// Starts the machines of a directed test whose nodes have `run`, and waits until the cluster is ready.
+#[cfg(test)]
+async fn start_with_shell(harness: &Harness, plan: &Plan) -> anyhow::Result<()> {
+    for machine in &harness.machines {
+        machine.allow_shell.store(true, std::sync::atomic::Ordering::Relaxed);
+        machine.start();
+    }
+    super::run::await_ready(harness, plan).await
+}
+
 async fn sample_outputs(harness: Harness, store: SimulatedStore) {
     loop {
         for queen in harness.queens() {

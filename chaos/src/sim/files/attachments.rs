@@ -4,7 +4,6 @@
 
 use std::fs;
 use std::path::Path;
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use antfarm_client::api::requests::RunOptions;
@@ -19,7 +18,7 @@ use crate::random::Random;
 use crate::sim::features::{Feature, Features};
 use crate::sim::harness::{Harness, TIMEOUT};
 use crate::sim::plan::Plan;
-use crate::sim::run::{await_ready, run_script};
+use crate::sim::run::run_script;
 use crate::work::files::download;
 
 /// The command of the nodes.
@@ -64,11 +63,7 @@ fn graph(items: &[&str]) -> (String, &'static str) {
 }
 
 async fn pass_and_revise(harness: &Harness, plan: &Plan) -> anyhow::Result<()> {
-    for machine in &harness.machines {
-        machine.allow_shell.store(true, Ordering::Relaxed);
-        machine.start();
-    }
-    await_ready(harness, plan).await?;
+    super::start_with_shell(harness, plan).await?;
     let (store, client) = (&harness.files.as_ref().context("no files")?.store, harness.client(&[1, 2, 3], TIMEOUT));
     let (document, kind) = graph(&["a", "b", "c"]);
     client.submit_graph(document, kind).await?;

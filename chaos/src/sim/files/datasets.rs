@@ -3,7 +3,6 @@
 use std::collections::BTreeSet;
 use std::fs;
 use std::path::Path;
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use antfarm_client::SubmitOptions;
@@ -21,7 +20,7 @@ use crate::random::Random;
 use crate::sim::features::{Feature, Features};
 use crate::sim::harness::{Harness, TIMEOUT};
 use crate::sim::plan::Plan;
-use crate::sim::run::{await_ready, run_script};
+use crate::sim::run::run_script;
 use crate::work::files::download;
 
 /// It exceeds the time for which an unused dataset is kept, and the interval of an idle leader's sweeps.
@@ -47,11 +46,7 @@ fn dataset(root: &Path, name: &str, files: &[(&str, &[u8])]) -> anyhow::Result<(
 }
 
 async fn send_and_read(harness: &Harness, plan: &Plan) -> anyhow::Result<()> {
-    for machine in &harness.machines {
-        machine.allow_shell.store(true, Ordering::Relaxed);
-        machine.start();
-    }
-    await_ready(harness, plan).await?;
+    super::start_with_shell(harness, plan).await?;
     let (store, client) = (&harness.files.as_ref().context("no files")?.store, harness.client(&[1, 2, 3], TIMEOUT));
     let root = tempfile::tempdir()?;
     // The file `z` lies across the first two blocks.

@@ -2,7 +2,6 @@
 //!
 //! Only a node with `run` can keep files, and the general workload calls tools.
 
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use antfarm_client::api::requests::RunOptions;
@@ -17,7 +16,7 @@ use crate::random::Random;
 use crate::sim::features::{Feature, Features};
 use crate::sim::harness::{Harness, TIMEOUT};
 use crate::sim::plan::Plan;
-use crate::sim::run::{await_ready, run_script};
+use crate::sim::run::run_script;
 use crate::work::files::{download, outputs};
 
 /// It exceeds the interval of an idle leader's sweeps.
@@ -42,11 +41,7 @@ fn graph(names: [&str; 2]) -> (String, &'static str) {
 }
 
 async fn fail_and_revise(harness: &Harness, plan: &Plan) -> anyhow::Result<()> {
-    for machine in &harness.machines {
-        machine.allow_shell.store(true, Ordering::Relaxed);
-        machine.start();
-    }
-    await_ready(harness, plan).await?;
+    super::start_with_shell(harness, plan).await?;
     let (store, client) = (&harness.files.as_ref().context("no files")?.store, harness.client(&[1, 2, 3], TIMEOUT));
     let (document, kind) = graph(["removed", "moved"]);
     client.submit_graph(document, kind).await?;

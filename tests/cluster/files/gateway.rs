@@ -171,10 +171,15 @@ impl Shared {
 }
 
 fn exchange(server: SocketAddr, request: &[u8], timeout: Option<Duration>) -> io::Result<Vec<u8>> {
-    let (mut server, mut response) = (TcpStream::connect(server)?, Vec::new());
+    let mut server = TcpStream::connect(server)?;
     server.set_read_timeout(timeout)?;
     server.write_all(request)?;
-    server.read_to_end(&mut response)?;
+    // After an error, SeaweedFS announces that it closes the connection, but can take minutes to do so.
+    let mut reader = BufReader::new(&server);
+    let (head, length) = read_head(&mut reader)?;
+    let mut response = format!("{head}\r\n").into_bytes();
+    let length = if request.starts_with(b"HEAD ") { 0 } else { length.unwrap_or(u64::MAX) };
+    reader.take(length).read_to_end(&mut response)?;
     Ok(response)
 }
 
@@ -205,18 +210,27 @@ fn tunnel(mut client: &TcpStream, server: SocketAddr) -> anyhow::Result<()> {
 }
 
 /// Returns a request's head, without the empty line, and its body.
-fn read_request(client: &TcpStream) -> anyhow::Result<(String, Vec<u8>)> {
-    let (mut reader, mut head, mut length) = (BufReader::new(client), String::new(), 0);
+fn read_request(client: &TcpStream) -> io::Result<(String, Vec<u8>)> {
+    let mut reader = BufReader::new(client);
+    let (head, length) = read_head(&mut reader)?;
+    let mut body = vec![0; usize::try_from(length.unwrap_or(0)).map_err(io::Error::other)?];
+    reader.read_exact(&mut body)?;
+    Ok((head, body))
+}
+
+/// Returns the head of a request or response, without the empty line, and the length that it states for the body.
+fn read_head(reader: &mut impl BufRead) -> io::Result<(String, Option<u64>)> {
+    let (mut head, mut length) = (String::new(), None);
     loop {
         let mut line = String::new();
-        ensure!(reader.read_line(&mut line)? > 0, "the request has ended early");
+        if reader.read_line(&mut line)? == 0 {
+            return Err(io::ErrorKind::UnexpectedEof.into());
+        }
         if line == "\r\n" {
-            let mut body = vec![0; length];
-            reader.read_exact(&mut body)?;
-            return Ok((head, body));
+            return Ok((head, length));
         }
         if let Some(value) = line.to_ascii_lowercase().strip_prefix("content-length:") {
-            length = value.trim().parse()?;
+            length = Some(value.trim().parse().map_err(io::Error::other)?);
         }
         head.push_str(&line);
     }

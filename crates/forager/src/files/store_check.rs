@@ -55,7 +55,7 @@ impl StoreCheck {
     pub(super) fn expect(&self, marker: StoreMarker) {
         self.expected.send_if_modified(|expected| {
             let before = expected.replace(marker);
-            if !before.is_some_and(|before| before.is_same_store(marker)) {
+            if !is_same_store(before, marker) {
                 self.finding.send_replace(Finding::default());
             }
             before != Some(marker)
@@ -120,25 +120,27 @@ async fn follow(
     finding: watch::Sender<Finding>,
     events: mpsc::Sender<FilesEvent>,
 ) {
-    loop {
-        let marker = *markers.borrow_and_update();
-        let expected = markers.clone();
-        let checks = async {
-            let Some(marker) = marker else { return std::future::pending().await };
-            let mut retry_interval = MIN_RETRY_INTERVAL;
-            loop {
-                let is_verified = finding.borrow().is_verified;
-                let report = check(store.as_ref(), marker, is_verified).await;
-                let is_settled = matches!(report.status, StoreStatus::Same | StoreStatus::Unconfigured);
-                if publish(&finding, &expected, &report) {
-                    let _ = events.send(FilesEvent::StoreChecked(report)).await; // the event loop may have exited
-                }
-                match store.as_ref().filter(|_| is_settled) {
-                    Some(store) => drop(timeout(CHECK_INTERVAL, store.until_write_fails()).await),
-                    None => sleep(if is_settled { CHECK_INTERVAL } else { retry_interval }).await,
-                }
-                retry_interval =
-                    if is_settled { MIN_RETRY_INTERVAL } else { MAX_RETRY_INTERVAL.min(2 * retry_interval) };
+    let mut retry_interval = MIN_RETRY_INTERVAL;
+    while markers.wait_for(Option::is_some).await.is_ok() {
+        let marker = markers.borrow_and_update().expect("a marker is never withdrawn");
+        let is_verified = finding.borrow().is_verified;
+        // A renewal must not interrupt a check: they come sooner than a request to a silent store fails.
+        let mut later = markers.clone();
+        let report = tokio::select! {
+            biased;
+            is_held = async { later.wait_for(|now| !is_same_store(*now, marker)).await.is_ok() } => {
+                if is_held { continue } else { return }
+            }
+            report = check(store.as_ref(), marker, is_verified) => report,
+        };
+        let is_settled = matches!(report.status, StoreStatus::Same | StoreStatus::Unconfigured);
+        if publish(&finding, &markers, &report) {
+            let _ = events.send(FilesEvent::StoreChecked(report)).await; // the event loop may have exited
+        }
+        let pause = async {
+            match store.as_ref().filter(|_| is_settled) {
+                Some(store) => drop(timeout(CHECK_INTERVAL, store.until_write_fails()).await),
+                None => sleep(if is_settled { CHECK_INTERVAL } else { retry_interval }).await,
             }
         };
         tokio::select! {
@@ -146,9 +148,14 @@ async fn follow(
             changed = markers.changed() => if changed.is_err() {
                 return;
             },
-            () = checks => {}
+            () = pause => {}
         }
+        retry_interval = if is_settled { MIN_RETRY_INTERVAL } else { MAX_RETRY_INTERVAL.min(2 * retry_interval) };
     }
+}
+
+fn is_same_store(expected: Option<StoreMarker>, marker: StoreMarker) -> bool {
+    expected.is_some_and(|expected| expected.is_same_store(marker))
 }
 
 /// A store that refuses writes counts as unreachable, once it is verified. The leader then keeps waiting for logs.
@@ -167,7 +174,7 @@ async fn check(store: Option<&Store>, marker: StoreMarker, is_verified: bool) ->
     ForagerStore { marker, status, detail: shortened(detail) }
 }
 
-/// Records the result of a check, unless another marker is expected by now. Returns whether the leader needs it.
+/// Records the result of a check, unless another store is expected by now. Returns whether the leader needs it.
 fn publish(
     finding: &watch::Sender<Finding>,
     expected: &watch::Receiver<Option<StoreMarker>>,
@@ -175,7 +182,7 @@ fn publish(
 ) -> bool {
     // The marker stays borrowed, so that `StoreCheck::expect` resets the finding after this update.
     let expected = expected.borrow();
-    *expected == Some(report.marker)
+    is_same_store(*expected, report.marker)
         && finding.send_if_modified(|finding| {
             finding.is_verified = match report.status {
                 StoreStatus::Same => true,
@@ -185,4 +192,32 @@ fn publish(
             let before = finding.report.replace(report.clone());
             before.is_none_or(|before| (before.marker, before.status) != (report.marker, report.status))
         })
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use antfarm_env::SystemEnvironment;
+    use antfarm_model::Namespace;
+    use antfarm_store::{InjectedBackend, MemoryBackend};
+
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn a_store_that_takes_longer_to_fail_than_the_marker_lasts_is_still_reported() {
+        let (env, backend) = (Env::new(SystemEnvironment::current()), MemoryBackend::default());
+        backend.set_available(false);
+        backend.set_delay(Duration::from_secs(40));
+        let (sender, mut events) = mpsc::channel(1);
+        let check = StoreCheck::start(&env, Some(InjectedBackend(Arc::new(backend)).open(&env)), sender);
+        let mut marker = StoreMarker { namespace: Namespace([1, 2]), id: 9 };
+        for _ in 0..20 {
+            check.expect(marker);
+            sleep(Duration::from_secs(30)).await;
+            marker = marker.renewed();
+        }
+        let Ok(FilesEvent::StoreChecked(report)) = events.try_recv() else { panic!("no check has ended") };
+        assert_eq!(report.status, StoreStatus::Unreachable);
+    }
 }

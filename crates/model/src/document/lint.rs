@@ -12,6 +12,7 @@ mod results;
 mod scope;
 mod script;
 mod templates;
+mod temporary;
 
 use std::cell::Cell;
 
@@ -24,6 +25,7 @@ use super::{Position, Tree, Value, literal};
 use crate::{Fault, GraphDefinition};
 use scope::{NodeScope, Parent, Scope, Speller};
 use templates::Site;
+use temporary::TemporaryPaths;
 
 /// The fields of a node, other than `args`, that hold free text or references.
 const DATA_FIELDS: [(&str, Site); 2] = [("for_each", Site::Value), ("approval", Site::Prompt)];
@@ -57,10 +59,13 @@ impl Warnings<'_> {
         let Some(nodes) = graph.field("nodes") else { return };
         let scope = Scope::new(graph, nodes, implied, parent, speller);
         let (mut about_order, mut positions) = (order::warnings(nodes, parent.is_some(), self.conditions), 0..);
+        let (mut temporary, mut names) = (TemporaryPaths::default(), keys_of(Some(nodes)));
         for_each_child(nodes, &Path::Key(path, "nodes"), |node, path| {
             if self.is_full() {
                 return;
             }
+            let name = names.next().or_else(|| node.field("id")?.as_str()).unwrap_or_default();
+            self.add_to_field(node, path, "run", temporary.warning(name, node, graph.field("defaults")));
             if let Some((field, message)) = positions.next().and_then(|at| about_order.remove(&at)) {
                 self.add_to_field(node, path, field, Some(message));
             }

@@ -256,3 +256,15 @@ fn a_graph_with_thousands_of_guards_and_alerts_gets_a_bounded_number_of_warnings
     assert_eq!(all.len(), GraphDefinition::MAX_WARNINGS);
     assert!(all.iter().all(|warning| warning.message.len() < 300), "{}", lines(&all));
 }
+
+#[test]
+fn a_fixed_temporary_path_in_two_nodes_gets_a_warning() {
+    let base = "make: {run: 'seq 3 >/tmp/rows; touch /tmp/own /tmp/own \"/tmp/$N\"', pin: a, args: {N: 1}}";
+    let wrong = ["load: {run: 'wc -l \"/tmp/rows\"', after: make}", "load: {run: load --from=/tmp/rows, pin: b}"];
+    let right =
+        ["load: {run: cat /tmp/rows, pin: a}", "load: {run: 'ls /tmp/other /srv/tmp/rows \"/tmp/$N\"', args: {N: 2}}"];
+    expect![[r#"
+        nodes.load.run: "make" uses "/tmp/rows" too, but may run on another machine; pass the file with `outputs` and `inputs`, or give both nodes the same `pin`
+        nodes.load.run: "make" uses "/tmp/rows" too, but may run on another machine; pass the file with `outputs` and `inputs`, or give both nodes the same `pin`
+    "#]].assert_eq(&compare(base, &wrong, &right));
+}

@@ -226,7 +226,7 @@ pub fn write(path: &Path, text: &str, mode: u32) -> anyhow::Result<()> {
 
 /// Quotes text for a POSIX shell, unless that is unnecessary.
 pub fn quoted(text: &str) -> String {
-    if text.chars().all(|c| c.is_ascii_alphanumeric() || "/:,._-".contains(c)) {
+    if !text.is_empty() && text.chars().all(|c| c.is_ascii_alphanumeric() || "%+,-./:=@_".contains(c)) {
         text.to_owned()
     } else {
         format!("'{}'", text.replace('\'', r"'\''"))

@@ -61,5 +61,5 @@ pub use keeper::{
     KeeperCommand, KeeperError, KeeperKind, ProgramCall, ProgramEnd, ProgramSimulator, SimulatedKeeper, run_keeper,
     run_sentry,
 };
-pub use process::{InvalidProcessMark, ProcessMark, SENTRY_VARIABLE};
+pub use process::{AS_WORKER, InvalidProcessMark, MARK_VARIABLE, ProcessMark, SENTRY_VARIABLE};
 pub use status::Status;

@@ -43,4 +43,10 @@ pub(crate) const LEASE_PREFIX: &str = "lease-";
 pub(crate) const GRACE_VARIABLE: &str = "ANTFARM_SENTRY_GRACE";
 
 /// The environment variable that identifies an attempt's processes, even those that left its process group.
-pub(crate) const MARK_VARIABLE: &str = "ANTFARM_RUN";
+#[doc(hidden)]
+pub const MARK_VARIABLE: &str = "ANTFARM_RUN";
+
+/// Moves the pipes from the standard streams to descriptors 3 and 4, and becomes the worker whose command follows.
+/// `std::process` can pass only the standard streams without unsafe code.
+#[doc(hidden)]
+pub const AS_WORKER: [&str; 4] = ["/bin/sh", "-c", r#"exec "$@" 3<&0 4>&1 </dev/null >&2"#, "antfarm"];

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
+use antfarm_cli_support::cluster_dir::quoted;
 use antfarm_model::document::{Key, Tree, Value};
 use antfarm_model::{EffectClass, SHELL_TOOL};
 
@@ -119,11 +120,6 @@ pub(super) fn shell_words(words: &[String]) -> String {
     words.iter().map(|word| quoted(word)).collect::<Vec<_>>().join(" ")
 }
 
-fn quoted(word: &str) -> String {
-    let is_plain = !word.is_empty() && word.bytes().all(|it| it.is_ascii_alphanumeric() || b"%+,-./:=@_".contains(&it));
-    if is_plain { word.to_owned() } else { format!("'{}'", word.replace('\'', r"'\''")) }
-}
-
 /// A stub is a worker, because only a worker takes any `args`. Their references keep the node's dependencies.
 fn replace(node: &mut Tree<'_>, Stub { result, files }: &Stub) {
     let copy = files.as_deref().map(|files| {
@@ -185,8 +181,7 @@ fn visit(graph: &mut Tree<'_>, parent: Option<&Declared>, act: &mut dyn FnMut(&m
 }
 
 fn field<'t, 'a>(map: &'t mut Tree<'a>, name: &str) -> Option<&'t mut Tree<'a>> {
-    let Value::Map(entries) = &mut map.value else { return None };
-    entries.iter_mut().find(|(key, value)| key.text == name && value.value != Value::Null).map(|(_, value)| value)
+    map.field_mut(name).filter(|it| it.value != Value::Null)
 }
 
 fn text(map: &mut Tree<'_>, name: &str) -> Option<String> {

@@ -5,12 +5,13 @@ use std::path::{Path, PathBuf};
 use std::process::Stdio;
 
 use antfarm_cli_support::local_cluster::child::describe_exit;
+use antfarm_forager::AS_WORKER;
 use anyhow::{Context as _, ensure};
 use serde_json::Value;
 use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader, Lines};
 use tokio::process::{ChildStdout, Command};
 
-use super::launch::{AS_WORKER, Launch};
+use super::launch::Launch;
 use super::process::Process;
 
 /// Dropping it kills its processes.

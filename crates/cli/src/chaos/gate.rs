@@ -7,11 +7,12 @@ use std::os::unix::process::{CommandExt as _, ExitStatusExt as _};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
+use antfarm_forager::AS_WORKER;
 use anyhow::Context as _;
 use clap::Args;
 use rustix::fs::{MemfdFlags, memfd_create};
 
-use super::launch::{AS_WORKER, Answer, Launch};
+use super::launch::{Answer, Launch};
 use crate::exit::Exit;
 
 /// Moves a worker's requests and replies to the gate's standard streams.

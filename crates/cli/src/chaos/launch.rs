@@ -6,9 +6,6 @@ use std::path::{Path, PathBuf};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
-/// Starts a worker with its requests and replies on the standard streams of the shell, as the keeper does.
-pub(super) const AS_WORKER: [&str; 4] = ["/bin/sh", "-c", r#"exec "$@" 3<&0 4>&1 </dev/null >&2"#, "antfarm"];
-
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(super) struct Launch {
     pub(super) command: Vec<String>,

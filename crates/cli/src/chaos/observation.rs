@@ -68,13 +68,6 @@ pub(super) async fn read(client: &Client, graph: &str) -> Result<BTreeMap<String
     Ok(instances)
 }
 
-/// The name without indexes, as in `each.send` for `each.2.send[0]`.
-fn node_of(instance: &str) -> String {
-    let name = instance.split_once('[').map_or(instance, |(name, _)| name);
-    let is_name = |(at, part): &(usize, &str)| *at == 0 || part.parse::<u32>().is_err();
-    name.split('.').enumerate().filter(is_name).map(|(_, part)| part).collect::<Vec<_>>().join(".")
-}
-
 fn add_values(parts: &mut Parts, pointer: &str, value: &Value) {
     let mut add = |key: &dyn std::fmt::Display, value| add_values(parts, &format!("{pointer}/{key}"), value);
     if let Some(items) = value.as_array().filter(|items| !items.is_empty()) {
@@ -93,7 +86,7 @@ impl Reference {
     }
 
     /// From now on, ignores whatever differs in this clean run.
-    pub(super) fn allow(&mut self, clean: &Observation) {
+    pub(super) fn allow(&mut self, clean: &Observation, node_of: impl Fn(&str) -> String) {
         let changes = clean.instances.iter().flat_map(|instances| changes(&self.instances, instances));
         let varying = changes.map(|(instance, part, values)| {
             (node_of(instance), values.iter().all(Option::is_some).then(|| part.clone()))
@@ -110,13 +103,19 @@ impl Reference {
         self.varying.iter().map(describe).collect()
     }
 
-    /// Describes what is wrong with a run. The instances for which `is_ignored` holds are not compared.
-    pub(super) fn differences(&self, run: &Observation, is_ignored: impl Fn(&str) -> bool) -> Vec<String> {
-        let varies = |instance: &String, part: &String| {
-            [None, Some(part.clone())].into_iter().any(|part| self.varying.contains(&(node_of(instance), part)))
+    /// Describes what is wrong with a run. The nodes in `ignored` are not compared.
+    pub(super) fn differences(
+        &self,
+        run: &Observation,
+        ignored: &[String],
+        node_of: impl Fn(&str) -> String,
+    ) -> Vec<String> {
+        let is_compared = |node: String, part: &String| {
+            let varies = |part| self.varying.contains(&(node.clone(), part));
+            !(ignored.contains(&node) || varies(None) || varies(Some(part.clone())))
         };
         let changes = run.instances.iter().flat_map(|instances| changes(&self.instances, instances));
-        let mut changes = changes.filter(|(instance, part, _)| !is_ignored(instance) && !varies(instance, part));
+        let mut changes = changes.filter(|(instance, part, _)| is_compared(node_of(instance), part));
         let mut lines = run.failures.clone();
         lines.extend(changes.by_ref().take(MAX_DIFFERENCES).map(|(instance, part, values)| {
             let [old, new] = values.map(|value| shortened(value.map_or("missing", String::as_str), MAX_VALUE_CHARS));
@@ -157,19 +156,20 @@ mod tests {
     fn a_part_that_varies_in_one_instance_is_compared_in_none_of_its_node() {
         let run = |first: u8, second: u8| observed(&json!({"each.0.pay[0]": first, "each.1.pay[0]": second}));
         let mut reference = Reference::new(run(1, 2));
-        reference.allow(&run(3, 2));
+        let node_of = |_: &str| "each.pay".to_owned();
+        reference.allow(&run(3, 2), node_of);
         assert_eq!(reference.varying(), ["the result of each.pay"]);
-        assert_eq!(reference.differences(&run(2, 1), |_| false), [""; 0]);
+        assert_eq!(reference.differences(&run(2, 1), &[], node_of), [""; 0]);
     }
 
     #[test]
     fn only_what_is_stable_in_clean_runs_is_compared() {
         let mut reference = Reference::new(observed(&json!({"a": {"at": 1, "rows": 3}, "b": [1], "c": 0})));
-        reference.allow(&observed(&json!({"a": {"at": 2, "rows": 3}, "b": [1, 2], "c": 0})));
+        reference.allow(&observed(&json!({"a": {"at": 2, "rows": 3}, "b": [1, 2], "c": 0})), str::to_owned);
         assert_eq!(reference.varying(), ["/at in the result of a", "everything of b"]);
         let run = observed(&json!({"a": {"at": 3, "rows": 6}, "b": []}));
         let rows = "/rows in the result of a is 6 instead of 3";
-        assert_eq!(reference.differences(&run, |_| false), [rows, "the result of c is missing instead of 0"]);
-        assert_eq!(reference.differences(&run, |instance| instance == "c"), [rows]);
+        assert_eq!(reference.differences(&run, &[], str::to_owned), [rows, "the result of c is missing instead of 0"]);
+        assert_eq!(reference.differences(&run, &["c".to_owned()], str::to_owned), [rows]);
     }
 }

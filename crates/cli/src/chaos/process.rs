@@ -4,11 +4,9 @@ use std::fs;
 use std::io::{self, Read as _, Seek as _, SeekFrom};
 use std::process::{ExitStatus, Stdio};
 
+use antfarm_forager::MARK_VARIABLE;
 use rustix::process::{Pid, Signal, kill_process, kill_process_group};
 use tokio::process::{Child, Command};
-
-/// A keeper marks an attempt's processes with this variable. A new value makes them ours instead.
-const MARK_VARIABLE: &str = "ANTFARM_RUN";
 
 /// How much of the output is quoted.
 const LAST_LINES: usize = 10;

@@ -159,18 +159,14 @@ impl<'a> Search<'a> {
     pub(super) async fn try_mixes(&mut self) -> anyhow::Result<()> {
         let mut mixes = 0..self.settings.time.map_or(DEFAULT_MIXES, |_| u32::MAX);
         while let Some(faults) = mixes.next().filter(|_| !self.is_late()).and_then(|number| self.draw_mix(number)) {
-            let mut trial = self.judge(&faults).await?;
-            if trial.differences.is_empty() {
-                continue;
+            let mut failure = async |faults: &[Fault]| {
+                self.judge(faults).await.map(|trial| Some(trial).filter(|it| !it.differences.is_empty()))
+            };
+            if let Some(trial) = failure(&faults).await? {
+                let trial = reduce(faults, trial, failure).await?;
+                self.note(&trial);
+                break;
             }
-            for left_out in &faults {
-                let rest: Vec<_> = trial.faults.iter().map(|it| it.fault.clone()).filter(|it| it != left_out).collect();
-                if !rest.is_empty() {
-                    trial = Some(self.judge(&rest).await?).filter(|it| !it.differences.is_empty()).unwrap_or(trial);
-                }
-            }
-            self.note(&trial);
-            break;
         }
         Ok(())
     }
@@ -242,12 +238,14 @@ impl<'a> Search<'a> {
     }
 
     fn differences(&self, observation: &Observation) -> Vec<String> {
-        self.reference.differences(observation, |instance| self.runner.subject.ignores(instance))
+        let subject = &self.runner.subject;
+        self.reference.differences(observation, &subject.ignored, |instance| subject.node_name(instance))
     }
 
     async fn repeat_clean_run(&mut self) -> anyhow::Result<()> {
         self.show_progress("no faults");
-        self.reference.allow(&clean_run(&mut self.runner).await?);
+        let clean = clean_run(&mut self.runner).await?;
+        self.reference.allow(&clean, |instance| self.runner.subject.node_name(instance));
         Ok(())
     }
 
@@ -262,10 +260,27 @@ impl<'a> Search<'a> {
     /// Records a trial that failed, and blames the first program with a fault.
     fn note(&mut self, trial: &Trial) {
         let Some(first) = trial.faults.iter().min_by_key(|it| it.fault.kind.is_of_cluster()) else { return };
-        let node = self.runner.subject.node_of(&first.fault.instance).map(super::document::Declared::name);
-        let node = node.unwrap_or_else(|| first.fault.instance.clone());
+        let node = self.runner.subject.node_name(&first.fault.instance);
         self.findings.extend((!trial.differences.is_empty()).then(|| Finding::new(node, first.fault.kind, trial)));
     }
+}
+
+/// Leaves out faults until the run passes without any one of the rest. Returns the failure of that rest.
+async fn reduce<T>(
+    mut faults: Vec<Fault>,
+    mut failure: T,
+    mut run: impl AsyncFnMut(&[Fault]) -> anyhow::Result<Option<T>>,
+) -> anyhow::Result<T> {
+    let mut needed = 0;
+    while faults.len() > 1 && needed < faults.len() {
+        let rest = [&faults[..needed], &faults[needed + 1..]].concat();
+        match run(&rest).await? {
+            // An earlier fault may have been needed only to offset this one.
+            Some(smaller) => (faults, failure, needed) = (rest, smaller, 0),
+            None => needed += 1,
+        }
+    }
+    Ok(failure)
 }
 
 async fn clean_run(runner: &mut Runner<'_>) -> anyhow::Result<Observation> {
@@ -297,4 +312,26 @@ fn sample<'p>(mut programs: Vec<&'p Program>, random: &mut StdRng) -> Option<&'p
 /// Rounds up, as a fault is printed.
 fn whole_milliseconds(time: Duration) -> Duration {
     Duration::from_millis(u64::try_from(time.as_micros().div_ceil(1000)).unwrap_or(u64::MAX))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Reduces the faults `lose:a` to `lose:d`, if `fails` says which of their nodes make a run fail.
+    async fn reduced(fails: impl Fn(&str) -> bool) -> String {
+        let faults = ["a", "b", "c", "d"].map(|node| format!("lose:{node}").parse().expect("a fault"));
+        let run = async |faults: &[Fault]| {
+            Ok(Some(faults.iter().map(|it| it.instance.as_str()).collect::<String>()).filter(|nodes| fails(nodes)))
+        };
+        reduce(faults.into(), "abcd".to_owned(), run).await.expect("no run is broken")
+    }
+
+    #[tokio::test]
+    async fn a_failed_mix_is_reduced_to_the_faults_that_it_needs() {
+        assert_eq!(reduced(|nodes| nodes.contains('b') && nodes.contains('d')).await, "bd");
+        assert_eq!(reduced(|nodes| nodes.contains('c')).await, "c");
+        assert_eq!(reduced(|nodes| nodes == "abcd").await, "abcd");
+        assert_eq!(reduced(|nodes| ["abd", "bd"].contains(&nodes)).await, "bd");
+    }
 }

@@ -57,7 +57,7 @@ pub(super) struct Subject {
     pub(super) stubs: BTreeMap<String, Stub>,
     /// The value for each approval, or `None` to reject it.
     pub(super) answers: BTreeMap<String, Option<JsonText>>,
-    ignored: Vec<String>,
+    pub(super) ignored: Vec<String>,
     /// The irrevocable nodes that will run.
     pub(super) irrevocable: Vec<String>,
 }
@@ -134,8 +134,9 @@ impl Subject {
         self.nodes.iter().find(|node| node.has(instance))
     }
 
-    pub(super) fn ignores(&self, instance: &str) -> bool {
-        self.node_of(instance).is_some_and(|node| self.ignored.contains(&node.name()))
+    /// The name of that node, as in `each.send` for `each.2.send[0]`.
+    pub(super) fn node_name(&self, instance: &str) -> String {
+        self.node_of(instance).map_or_else(|| instance.to_owned(), Declared::name)
     }
 }
 

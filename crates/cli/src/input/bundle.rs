@@ -137,8 +137,8 @@ impl Packed {
     /// The warnings about this bundle as that of `graph`. They have no positions.
     pub(crate) fn warnings(&self, graph: &GraphDefinition) -> Vec<Fault> {
         let has_inputs = || graph.nodes.iter().any(|node| !node.datasets().is_empty());
-        let message = "is too large with the local inputs that it selects, so only the nodes that name them in inputs \
-                       get them; list fewer files to say that this is meant";
+        let message = "selects local inputs that are too large for the bundle, so only the nodes that name them in \
+                       `inputs` get them; leave them out of `files` to remove this warning";
         let left_out = Fault { path: "files".to_owned(), position: None, message: message.to_owned() };
         let left_out = (self.lacks_inputs && has_inputs()).then_some(left_out);
         self.ignored.iter().cloned().chain(left_out).chain(graph.bundle_warnings(&self.paths)).collect()

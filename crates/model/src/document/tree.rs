@@ -50,6 +50,13 @@ impl Tree<'_> {
         entries.iter().find(|(key, _)| key.text == name).map(|(_, value)| value)
     }
 
+    /// The value of the key `name`, for changing it.
+    #[doc(hidden)]
+    pub fn field_mut(&mut self, name: &str) -> Option<&mut Self> {
+        let Value::Map(entries) = &mut self.value else { return None };
+        entries.iter_mut().find(|(key, _)| key.text == name).map(|(_, value)| value)
+    }
+
     /// The text, if this is a string.
     pub(super) fn as_str(&self) -> Option<&str> {
         if let Value::String(text) = &self.value { Some(text) } else { None }

@@ -51,10 +51,10 @@ pub fn replace_local_paths(graph: &mut Tree<'_>, replace: &mut dyn FnMut(&str) -
 }
 
 fn replace_in_nodes(graph: &mut Tree<'_>, replace: &mut dyn FnMut(&str) -> Option<Replacement>) {
-    for node in field(graph, "nodes").into_iter().flat_map(children) {
-        if let Some(inner) = field(node, "graph") {
+    for node in graph.field_mut("nodes").into_iter().flat_map(children) {
+        if let Some(inner) = node.field_mut("graph") {
             replace_in_nodes(inner, replace);
-        } else if let Some(inputs) = field(node, "inputs") {
+        } else if let Some(inputs) = node.field_mut("inputs") {
             replace_in_inputs(inputs, true, replace);
         }
     }
@@ -84,11 +84,6 @@ fn replace_in_names(tree: &mut Tree<'_>, replace: &mut dyn FnMut(&str) -> Option
     {
         *text = format!("{}{dataset}", DatasetInput::NAME_PREFIX).into();
     }
-}
-
-fn field<'t, 'a>(tree: &'t mut Tree<'a>, name: &str) -> Option<&'t mut Tree<'a>> {
-    let Value::Map(entries) = &mut tree.value else { return None };
-    entries.iter_mut().find(|(key, _)| key.text == name).map(|(_, value)| value)
 }
 
 fn children<'t, 'a>(tree: &'t mut Tree<'a>) -> impl Iterator<Item = &'t mut Tree<'a>> {

@@ -11,7 +11,7 @@ from ...errors import AntfarmError
 from ..build.scope import UNREADABLE
 from ..values import is_pickle, may_hold_pickle
 
-# The API has these causes only as text. Any other text stays as it is.
+# The stored formats hold these causes as text, and a released wording never changes. Any other text stays as it is.
 NOT_A_LIST = re.compile(r"for_each needs a list, but the value from (\S+) is (not one|in an attachment).*")
 MISSING_PART = re.compile(r"the result of (\S+) has nothing at (/.*), which the (?:arguments refer|sub-graph's).*")
 TOO_LARGE = re.compile(r"(the arguments exceed limits\.args_bytes \(\d+ bytes\)).*")

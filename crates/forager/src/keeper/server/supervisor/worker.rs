@@ -25,10 +25,6 @@ use crate::keeper::server::stop::Stopper;
 use link::Link;
 use session::Session;
 
-/// Moves the pipes from the standard streams to descriptors 3 and 4, and becomes the worker. `std::process` can pass
-/// only the standard streams without unsafe code.
-const REDIRECT: [&str; 4] = ["/bin/sh", "-c", r#"exec "$@" 3<&0 4>&1 </dev/null >&2"#, "antfarm"];
-
 const VARIABLES: [(&str, &str); 2] = [("ANTFARM_REQUEST_FD", "3"), ("ANTFARM_REPLY_FD", "4")];
 
 /// An event that a worker's task sends to the keeper server.
@@ -100,7 +96,7 @@ async fn run(
     let (secrets, meter) = (secrets_of(&start), Meter::new(&start, context, dir));
     let (link, ends) = Link::open(&secrets).map_err(|error| format!("cannot create the worker's pipes: {error}"))?;
     let mut sentry = reuse_or_spawn(idle.take(), context, dir)?;
-    start.command.splice(..0, REDIRECT.map(str::to_owned));
+    start.command.splice(..0, crate::process::AS_WORKER.map(str::to_owned));
     start.environment.extend(VARIABLES.map(|(name, value)| (name.to_owned(), value.to_owned())));
     let (id, mut session) = (sentry.id, Session::new(context, &stopper, &secrets, &meter, link, first));
     let last = tokio::select! {

@@ -55,7 +55,7 @@ queens:
 foragers:
   replicas: 2
   certificates: 16 # init: the limit of `replicas`
-  image: "" # an image with your tools; the default is `image`
+  image: "" # an image with your tools, such as the Dockerfile's target `python`; the default is `image`
   config: {} # keys of forager.toml, such as {slots: 4, tools: {date: {command: [date, +%s]}}}
   secrets: {} # for the `secrets` of nodes, each from a key of a Secret, such as {DB_PASSWORD: {name: db, key: password}}
   updateStrategy: RollingUpdate # all drain and restart at once; with OnDelete, each waits until you delete its pod
@@ -64,6 +64,8 @@ foragers:
   # A forager offers its limits to nodes with `resources`. Without limits or `config.resources`, it offers the whole node.
   resources:
     requests: {cpu: 500m, memory: 512Mi}
+  # The size of /dev/shm, whose files count as memory. The default is 1Gi, or 1/20 of a memory limit but at least 64Mi.
+  sharedMemory: ""
   env: []
   volumes: []
   volumeMounts: []

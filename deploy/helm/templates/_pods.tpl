@@ -48,10 +48,31 @@ mounts:
   {{- end }}
 {{- end }}
 
+{{/* Fails unless a key's value is a size. Kubernetes would read 500m as half a byte. */}}
+{{- define "antfarm.checkSize" -}}
+{{- if not (regexMatch `^([1-9][0-9]*(\.[0-9]+)?|0\.[0-9]*[1-9][0-9]*)[MGTP]i?$` (last .)) }}
+  {{- fail (printf "%s is %q; write a number with a unit of Kubernetes, such as 10Gi or 10G" (first .) (last .)) }}
+{{- end }}
+{{- end }}
+
+{{/* The size of /dev/shm, from a forager's values. A forager does not watch the files there, so under a memory limit
+the default is half of its reserve, which keeps a full /dev/shm from killing the container. */}}
+{{- define "antfarm.sharedMemory" -}}
+{{- $limit := (.resources | default dict).limits | default dict | dig "memory" "" | toString }}
+{{- if .sharedMemory }}
+  {{- include "antfarm.checkSize" (list "sharedMemory" .sharedMemory) }}
+  {{- .sharedMemory }}
+{{- else if $limit }}
+  {{- $unit := regexFind "([kMGT]|[KMGT]i)$" $limit }}
+  {{- $units := dict "" 1 "k" 1e3 "M" 1e6 "G" 1e9 "T" 1e12 "Ki" 0x1p10 "Mi" 0x1p20 "Gi" 0x1p30 "Ti" 0x1p40 }}
+  {{- divf (mulf (trimSuffix $unit $limit) (get $units $unit)) 0x1p20 20 | int | max 64 }}Mi
+{{- else -}}
+  1Gi
+{{- end }}
+{{- end }}
+
 {{- define "antfarm.claim" -}}
-{{- if not (regexMatch `^([1-9][0-9]*(\.[0-9]+)?|0\.[0-9]*[1-9][0-9]*)[MGTP]i?$` .size) }}
-  {{- fail (printf "storage.size is %q; write a number with a unit of Kubernetes, such as 10Gi or 10G" .size) }}
-{{- end -}}
+{{- include "antfarm.checkSize" (list "storage.size" .size) -}}
 - metadata: {name: data}
   spec:
     accessModes: [ReadWriteOnce]

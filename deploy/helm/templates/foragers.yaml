@@ -6,6 +6,17 @@
 {{- $labels := set (include "antfarm.labels" (list $ "forager") | fromYaml) "antfarm/forager" (toString $number) }}
 {{- $config := include "antfarm.foragerConfig" (list $ $forager) | trim }}
 {{- $files := include "antfarm.volumes" (list $ $name (list "store")) | fromYaml }}
+{{- $ownsSharedMemory := dig "hostIPC" false ($forager.podSpec | default dict) }}
+{{- range $forager.volumeMounts }}
+  {{- if eq (clean .mountPath) "/dev/shm" }}{{ $ownsSharedMemory = true }}{{ end }}
+{{- end }}
+{{- if not $ownsSharedMemory }}
+  {{- $memory := dict "medium" "Memory" "sizeLimit" (include "antfarm.sharedMemory" $forager) }}
+  {{- $_ := set $files "volumes" (append $files.volumes (dict "name" "antfarm-shm" "emptyDir" $memory)) }}
+  {{- $_ := set $files "mounts" (append $files.mounts (dict "name" "antfarm-shm" "mountPath" "/dev/shm")) }}
+{{- else if $forager.sharedMemory }}
+  {{- fail "foragers.sharedMemory has no effect with hostIPC, or with /dev/shm in foragers.volumeMounts" }}
+{{- end }}
 {{- if $forager.secrets }}
   {{- if not $forager.config.allow_shell }}{{ fail "foragers.secrets needs foragers.config.allow_shell=true" }}{{ end }}
   {{- $sources := list }}

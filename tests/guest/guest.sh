@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
-# A Debian guest with systemd, cgroup v2, Docker and Podman. It is emulated, with one CPU and no network device.
+# A Debian guest with systemd, cgroup v2, Docker, Podman and containerd. It is emulated, with one CPU and no network device.
 # Needs root on x86-64 Debian, mkfs.ext4 and current apt lists. It installs and mounts nothing on the host.
 #
 #   guest.sh DIR build         make the image in DIR, unless this version of the script has made it
-#   guest.sh DIR boot          start the guest; its console is DIR/console.log, and its writes are discarded at the end
+#   guest.sh DIR boot [MEMORY] start the guest, by default with 2G; its console is DIR/console.log, and its writes are discarded
 #   guest.sh DIR running       succeed if the guest runs
 #   guest.sh DIR put SOURCE    copy the contents of a directory to /root
 #   guest.sh DIR run < SCRIPT  run a bash script as root, and exit with its status; one at a time
@@ -32,7 +32,7 @@ make_root() {
   "$tools/usr/bin/mmdebstrap" --quiet --mode=root --variant=apt --skip=chroot/mount \
     --dpkgopt=force-unsafe-io --aptopt='APT::Sandbox::User "root"' \
     --include=systemd-sysv,udev,dbus,linux-image-cloud-amd64,zstd,procps,iproute2,curl,jq,docker.io,apparmor \
-    --include=podman,crun,uidmap,catatonit \
+    --include=podman,crun,uidmap,catatonit,containerd,containernetworking-plugins,iptables,python3 \
     "$suite" root "$mirror"
   echo guest > root/etc/hostname
   echo '127.0.0.1 localhost guest' > root/etc/hosts
@@ -80,12 +80,12 @@ guest_boot() {
   if guest_running; then echo "the guest in $dir already runs" >&2 && exit 1; fi
   rm -f serial.{in,out}
   mkfifo serial.{in,out}
-  truncate --size 1G transfer
+  truncate --size 2G transfer
   # With -icount, the guest's clock counts a nanosecond per instruction, so a busy host causes no timeouts in it.
   TMPDIR=$dir QEMU_MODULE_DIR=$tools/usr/lib/x86_64-linux-gnu/qemu \
     LD_LIBRARY_PATH=$tools/usr/lib/x86_64-linux-gnu:$tools/lib/x86_64-linux-gnu \
     "$tools/usr/bin/qemu-system-x86_64" -L "$tools/usr/share/qemu" -L "$tools/usr/share/seabios" \
-    -accel tcg -icount shift=0 -smp 1 -m 2G \
+    -accel tcg -icount shift=0 -smp 1 -m "${1:-2G}" \
     -nodefaults -nic none -display none -daemonize -pidfile "$dir/pid" -device virtio-rng \
     -drive file=disk,format=raw,if=virtio,snapshot=on -drive file=transfer,format=raw,if=virtio,readonly=on \
     -serial file:console.log -serial pipe:serial -kernel kernel -initrd initrd \

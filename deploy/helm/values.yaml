@@ -64,7 +64,7 @@ foragers:
   # A forager offers its limits to nodes with `resources`. Without limits or `config.resources`, it offers the whole node.
   resources:
     requests: {cpu: 500m, memory: 512Mi}
-  # The size of /dev/shm, whose files count as memory. The default is 1Gi, or 1/20 of a memory limit but at least 64Mi.
+  # The size of /dev/shm, whose files count as memory. The default is 1Gi, or 1/20 of a memory limit, from 64Mi to 2Gi.
   sharedMemory: ""
   env: []
   volumes: []

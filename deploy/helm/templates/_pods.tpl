@@ -65,7 +65,7 @@ the default is half of its reserve, which keeps a full /dev/shm from killing the
 {{- else if $limit }}
   {{- $unit := regexFind "([kMGT]|[KMGT]i)$" $limit }}
   {{- $units := dict "" 1 "k" 1e3 "M" 1e6 "G" 1e9 "T" 1e12 "Ki" 0x1p10 "Mi" 0x1p20 "Gi" 0x1p30 "Ti" 0x1p40 }}
-  {{- divf (mulf (trimSuffix $unit $limit) (get $units $unit)) 0x1p20 20 | int | max 64 }}Mi
+  {{- divf (mulf (trimSuffix $unit $limit) (get $units $unit)) 0x1p20 20 | int | max 64 | min 2048 }}Mi
 {{- else -}}
   1Gi
 {{- end }}

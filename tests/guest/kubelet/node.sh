@@ -1,6 +1,6 @@
 # shellcheck shell=bash
 # A Kubernetes cluster of one node, whose components are transient units of the guest. It needs common.sh.
-export PATH=/root/bin:$PATH KUBECONFIG=/root/node/kubeconfig
+export PATH=$HOME/bin:$PATH KUBECONFIG=$HOME/node/kubeconfig
 
 # The address of the node and its DNS server, on the pods' bridge.
 node=10.244.0.1
@@ -16,10 +16,10 @@ within() {
 }
 
 # Calls the API server with curl, which starts much faster than kubectl.
-api() { curl --silent --show-error --fail --cacert /root/node/pki/ca.pem --oauth2-bearer test "https://localhost:6443$1"; }
+api() { curl --silent --show-error --fail --cacert ~/node/pki/ca.pem --oauth2-bearer test "https://localhost:6443$1"; }
 
 # Collecting garbage less often saves much of the emulated CPU.
-daemon() { systemd-run --quiet --unit "$1" --same-dir --setenv GOGC=400 "/root/bin/$1" "${@:2}"; }
+daemon() { systemd-run --quiet --unit "$1" --same-dir --setenv GOGC=400 "$HOME/bin/$1" "${@:2}"; }
 
 start_node() {
   mkdir node && cd node || return
@@ -32,7 +32,7 @@ start_node() {
 cluster.local {
   bind $node
   kubernetes {
-    kubeconfig /root/node/kubeconfig test
+    kubeconfig $HOME/node/kubeconfig test
     ttl 5
   }
 }
@@ -72,8 +72,8 @@ runtime_type = "io.containerd.runc.v2"
 options.SystemdCgroup = true
 END
   systemctl restart containerd
-  for image in /root/images/*.tar; do ctr --namespace k8s.io images import "$image" > /dev/null; done
-  rm -r /root/images
+  for image in ~/images/*.tar; do ctr --namespace k8s.io images import "$image" > /dev/null; done
+  rm -r ~/images
 }
 
 start_control_plane() {
@@ -84,7 +84,7 @@ start_control_plane() {
 apiVersion: v1
 kind: Config
 current-context: test
-clusters: [{name: test, cluster: {server: "https://localhost:6443", certificate-authority: /root/node/pki/ca.pem}}]
+clusters: [{name: test, cluster: {server: "https://localhost:6443", certificate-authority: $HOME/node/pki/ca.pem}}]
 users: [{name: test, user: {token: test}}]
 contexts: [{name: test, context: {cluster: test, user: test}}]
 END
@@ -106,8 +106,8 @@ apiVersion: kubelet.config.k8s.io/v1beta1
 kind: KubeletConfiguration
 authentication: {anonymous: {enabled: true}, webhook: {enabled: false}}
 authorization: {mode: AlwaysAllow}
-tlsCertFile: /root/node/pki/localhost/queen/cert.pem
-tlsPrivateKeyFile: /root/node/pki/localhost/queen/key.pem
+tlsCertFile: $HOME/node/pki/localhost/queen/cert.pem
+tlsPrivateKeyFile: $HOME/node/pki/localhost/queen/key.pem
 cgroupDriver: systemd
 clusterDNS: [$node]
 clusterDomain: cluster.local

@@ -8,6 +8,7 @@ mod args;
 pub(super) mod control;
 mod cycles;
 mod datasets;
+mod deadline;
 mod declared;
 pub(super) mod files;
 mod inputs;
@@ -111,8 +112,19 @@ fn expanded<'a>(
 }
 
 /// The top-level fields of a graph. Expansion has already removed `params`; it is listed only for error messages.
-const FIELDS: [&str; 10] =
-    ["id", "on_failure", "on_deadline", "defaults", "params", "nodes", "max_parallel", "files", "on_cancel", "result"];
+const FIELDS: [&str; 11] = [
+    "id",
+    "on_failure",
+    "on_deadline",
+    "defaults",
+    "params",
+    "nodes",
+    "max_parallel",
+    "files",
+    "on_cancel",
+    "result",
+    "deadline",
+];
 const ON_FAILURE: [(&str, OnFailure); 2] = [("fail_graph", OnFailure::FailGraph), ("continue", OnFailure::Continue)];
 const ON_CANCEL: [(&str, OnCancel); 2] = [("stop", OnCancel::Stop), ("cleanup", OnCancel::Cleanup)];
 
@@ -184,6 +196,7 @@ fn compile_nested(
                 format!("the nodes with when and no after would have {added} dependencies, more than {most}; add after")
             });
         }
+        fields.optional("deadline", errors, |place, errors| deadline::apply(place, &mut nodes, errors));
         let resolver = Resolver { declared: &declared, of: NodeNo(u32::MAX) };
         Some((
             nodes,

@@ -81,14 +81,18 @@ pub(super) fn for_each_node(
 
 /// A field or a value that needs feature level 4, if a graph's `defaults` or nodes have one, at any depth.
 pub(super) fn level_4_field(graph: &Tree<'_>) -> Option<&'static str> {
-    first_found(graph, |map| {
-        let joins = Trigger::written_in(map) == Some(Trigger::AnySucceeded);
-        launch::FIELDS
-            .iter()
-            .copied()
-            .chain(["near_inputs"])
-            .find(|field| map.field(field).is_some())
-            .or(joins.then_some("when: any_succeeded"))
+    let deadline = |graph: &Tree<'_>| graph.field("deadline").map(|_| "deadline");
+    deadline(graph).or_else(|| {
+        first_found(graph, |map| {
+            let joins = Trigger::written_in(map) == Some(Trigger::AnySucceeded);
+            launch::FIELDS
+                .iter()
+                .copied()
+                .chain(["near_inputs"])
+                .find(|field| map.field(field).is_some())
+                .or(joins.then_some("when: any_succeeded"))
+                .or_else(|| deadline(map.field("graph")?))
+        })
     })
 }
 

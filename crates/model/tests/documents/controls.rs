@@ -89,3 +89,21 @@ nodes:
             10:3: nodes.g: is in a cycle of 2 nodes, each waiting for the next: g → h → g"#]],
     );
 }
+
+#[test]
+fn the_deadline_of_a_graph_applies_to_all_nodes_but_alerts_and_clean_up() {
+    let read = |nodes: &str| {
+        let text = format!("{{id: g, deadline: 2h, nodes: {{{nodes}}}}}");
+        document::read_graph_with_warnings(text.as_bytes(), &Limits::default(), &ReadOptions::default())
+    };
+    let (graph, _) = read(
+        "a: {tool: t}, early: {tool: t, deadline: 1h}, late: {tool: t, deadline: 3h}, \
+         join: {tool: t, after: [a, early], when: none_failed}, alert: {tool: t, when: failure}, \
+         page: {tool: t, after: alert}, tidy: {tool: t, when: always}",
+    )
+    .expect("it is valid");
+    let hours: Vec<_> = graph.nodes.iter().map(|node| node.relative_deadline.map(|span| span.0 / 3_600_000)).collect();
+    assert_eq!(hours, [Some(2), Some(1), Some(2), Some(2), None, None, None]);
+    let errors = read("a: {tool: t, deadline: 2026-12-01T06:00:00Z}").expect_err("the kinds differ");
+    assert!(lines(&errors).contains("deadline: cannot be compared with the deadline of a"), "{errors:?}");
+}

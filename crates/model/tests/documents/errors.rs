@@ -25,7 +25,7 @@ nodes:
             3:14: on_deadline: must be one of fail_graph, skip_successors, continue, not "skip_sucessors"; did you mean "skip_successors"?
             4:21: defaults.timeout: invalid duration "10": needs a unit, such as 10s or 10m
             4:25: defaults.retires: unknown field "retires"; did you mean "retries"?
-            5:1: priority: unknown field "priority"; known fields: id, on_failure, on_deadline, defaults, params, nodes, max_parallel, files, on_cancel, result
+            5:1: priority: unknown field "priority"; known fields: id, on_failure, on_deadline, defaults, params, nodes, max_parallel, files, on_cancel, result, deadline
             7:17: nodes.fetch.tool: a name consists of A-Z, a-z, 0-9, '.', '_' and '-'; ' ' is not allowed
             7:44: nodes.fetch.args.x.$ref: no node is named "fecth"; did you mean "fetch"?
             7:62: nodes.fetch.args.y.$ref: "fan[9]" is not an instance: the array's last index is 8
@@ -50,13 +50,13 @@ fn a_graph_must_be_a_map_with_id_and_nodes() {
     check(
         "[]",
         &expect![
-            "1:1: must be a map with id, on_failure, on_deadline, defaults, params, nodes, max_parallel, files, on_cancel, result, not a list"
+            "1:1: must be a map with id, on_failure, on_deadline, defaults, params, nodes, max_parallel, files, on_cancel, result, deadline, not a list"
         ],
     );
     check(
         "just text",
         &expect![
-            "1:1: must be a map with id, on_failure, on_deadline, defaults, params, nodes, max_parallel, files, on_cancel, result, not a string"
+            "1:1: must be a map with id, on_failure, on_deadline, defaults, params, nodes, max_parallel, files, on_cancel, result, deadline, not a string"
         ],
     );
     check(

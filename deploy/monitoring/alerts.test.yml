@@ -168,3 +168,27 @@ tests:
             exp_annotations:
               summary: The own certificate of q1 expires within a week.
               runbook_url: docs/operations.md#certificate_expiring
+
+  - name: a failing schedule and a late one are named once per cluster
+    interval: 1m
+    input_series:
+      - {series: 'antfarm_schedule_failures_in_a_row{job="antfarm", instance="q1", schedule="etl"}', values: 0 1x5 0x5}
+      - {series: 'antfarm_schedule_failures_in_a_row{job="antfarm", instance="q2", schedule="etl"}', values: 0 1x5 0x5}
+      - {series: 'antfarm_schedule_late{job="antfarm", instance="q1", schedule="etl"}', values: 0x12}
+      - {series: 'antfarm_schedule_late{job="antfarm", instance="q1", schedule="mail"}', values: 1x12}
+    alert_rule_test:
+      - alertname: AntfarmScheduleFailing
+        eval_time: 4m
+        exp_alerts:
+          - exp_labels: {job: antfarm, schedule: etl, severity: warning}
+            exp_annotations:
+              summary: The schedule etl is failing.
+              runbook_url: docs/operations.md#antfarmschedulefailing
+      - {alertname: AntfarmScheduleFailing, eval_time: 10m, exp_alerts: []}
+      - alertname: AntfarmScheduleLate
+        eval_time: 4m
+        exp_alerts:
+          - exp_labels: {job: antfarm, schedule: mail, severity: warning}
+            exp_annotations:
+              summary: The schedule mail is late.
+              runbook_url: docs/operations.md#antfarmschedulelate

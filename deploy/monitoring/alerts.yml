@@ -84,6 +84,24 @@ groups:
           summary: "Ready {{ $labels.class }} work has waited for more than an hour."
           runbook_url: "docs/operations.md#antfarmworkwaiting"
 
+      - alert: AntfarmScheduleFailing
+        expr: max by (job, schedule) (antfarm_schedule_failures_in_a_row) > 0
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The schedule {{ $labels.schedule }} is failing."
+          runbook_url: "docs/operations.md#antfarmschedulefailing"
+
+      - alert: AntfarmScheduleLate
+        expr: max by (job, schedule) (antfarm_schedule_late) == 1
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The schedule {{ $labels.schedule }} is late."
+          runbook_url: "docs/operations.md#antfarmschedulelate"
+
       - alert: AntfarmHttpErrors
         expr: sum by (job) (rate(antfarm_http_errors_total{status=~"5.."}[5m])) > 0.1
         for: 10m

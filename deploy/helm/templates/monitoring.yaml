@@ -30,4 +30,14 @@ metadata:
   labels: {{ toJson $labels }}
 spec:
   {{- .Files.Get "alerts.yml" | required "alerts.yml is missing; copy the chart with `cp -rL`" | nindent 2 }}
+    - name: antfarm-pods
+      rules:
+        - alert: AntfarmQueensGone # without a pod there is no target, so `up` is absent instead of 0
+          expr: absent(up{job="antfarm/{{ .Release.Namespace }}/{{ .Values.name }}"})
+          for: 2m
+          labels:
+            severity: critical
+          annotations:
+            summary: "No queen's pod is running."
+            runbook_url: "docs/operations.md#antfarmqueensgone"
 {{- end }}

@@ -40,11 +40,13 @@ pub(crate) enum DirectedTest {
     HalfBroken,
     /// All queens have the same partial fault.
     SharedFault,
+    /// Scheduled runs fail while leaders die and the receiver of notifications is down.
+    Notifications,
 }
 
 impl DirectedTest {
     /// All directed tests.
-    pub(crate) const ALL: [Self; 13] = [
+    pub(crate) const ALL: [Self; 14] = [
         Self::AnnouncedLength,
         Self::ComingBack,
         Self::DamagedJournal,
@@ -58,6 +60,7 @@ impl DirectedTest {
         Self::Diverged,
         Self::HalfBroken,
         Self::SharedFault,
+        Self::Notifications,
     ];
 
     /// The test's name, as `chaos trial --layer` accepts it.
@@ -76,6 +79,7 @@ impl DirectedTest {
             Self::Diverged => "diverged",
             Self::HalfBroken => "half-broken",
             Self::SharedFault => "shared-fault",
+            Self::Notifications => "notifications",
         }
     }
 
@@ -95,6 +99,7 @@ impl DirectedTest {
             Self::Diverged => crate::sim::half_broken::run_diverged(seed),
             Self::HalfBroken => crate::sim::half_broken::run_seed(seed),
             Self::SharedFault => crate::sim::half_broken::run_shared(seed),
+            Self::Notifications => crate::sim::notifications::run_seed(seed),
         }
     }
 }

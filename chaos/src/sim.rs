@@ -33,6 +33,7 @@ mod machine;
 mod mistakes;
 mod nemesis;
 mod network;
+pub(crate) mod notifications;
 pub(crate) mod one_way;
 mod operator_context;
 pub(crate) mod outages;

@@ -105,6 +105,7 @@ pub(super) const CASES: [Case; Bug::ALL.len()] = [
     sim(Bug::MarkerNotRenewed, 100),
     sim(Bug::MissingOutputsUnnoticed, 100),
     sim(Bug::OutputsWaitForArchive, 100),
+    directed(Bug::NoticeDroppedBeforeDelivery, DirectedTest::Notifications, 2),
 ];
 
 /// The planted bugs that a second test layer must catch too.

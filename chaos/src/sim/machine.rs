@@ -80,6 +80,8 @@ pub(super) struct Machine {
     level: AtomicU16,
     /// Whether the forager allows shell commands, from its next start.
     pub(super) allow_shell: AtomicBool,
+    /// Whether the queen has a receiver of notifications from its next start on.
+    pub(super) notifies: AtomicBool,
     /// Replaces the queen's `retention.finished`, and stops its settings from varying, from its next start.
     pub(super) retention: OnceLock<Span>,
     /// Whether the queen's `apply` does not return.
@@ -195,6 +197,7 @@ impl Machine {
             retention: OnceLock::new(),
             is_apply_stuck: watch::Sender::default(),
             allow_shell: AtomicBool::new(false),
+            notifies: AtomicBool::new(false),
         }
     }
 
@@ -382,6 +385,9 @@ impl Machine {
             limited.configure_queen(&mut config.1, self.active(*variation), start_number);
         }
         super::repairs::configure_queen(&mut config.1, self.self_repair);
+        if self.notifies.load(Ordering::Relaxed) {
+            super::notifications::configure_queen(&mut config.1);
+        }
         let handle = self.handle.clone();
         let position = move || {
             let handle = handle.lock().unwrap_or_else(PoisonError::into_inner).clone()?;

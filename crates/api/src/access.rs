@@ -17,6 +17,7 @@ pub enum Access {
 
 impl Operation {
     /// The credentials that this operation needs. The match is exhaustive, so every new route must declare its access.
+    #[expect(clippy::too_many_lines, reason = "one line for each route")]
     pub const fn access(self) -> Access {
         match self {
             Self::FrontPage | Self::Health | Self::Readiness => Access::Public,
@@ -33,6 +34,7 @@ impl Operation {
             | Self::ListGraphs
             | Self::ListArchivedGraphs
             | Self::ShowDurations
+            | Self::ShowDocument
             | Self::ShowGraph
             | Self::ShowStructure
             | Self::ShowProgress
@@ -108,6 +110,7 @@ impl Operation {
             | Self::InjectFault
             | Self::HealFault
             | Self::Scrub
+            | Self::TestNotifications
             | Self::AcceptCluster
             | Self::AdoptStore
             | Self::PreviewAdoption

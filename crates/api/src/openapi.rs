@@ -102,6 +102,8 @@ fn describe(operation: Operation, op: &mut Builder<'_>) {
         }
         O::ListArchivedGraphs => op.page_by_state::<GraphState>().query::<SearchQuery>().json::<views::GraphList>(),
         O::ListTokenChanges => op.page().query::<SearchQuery>().json::<views::TokenChangePage>(),
+        O::ShowDocument => op.query::<CommonQuery>().json::<views::GraphDocument>(),
+        O::TestNotifications => op.json::<views::NotificationTest>(),
         O::ShowDurations => op.query::<CommonQuery>().json::<views::Durations>(),
         O::ShowStructure => op.query::<ParentQuery>().query::<CommonQuery>().json::<views::Structure>(),
         O::ShowProgress => op.query::<ParentQuery>().query::<CommonQuery>().json::<views::GraphProgress>(),
@@ -214,6 +216,7 @@ fn schedule_body<'a, 'b>(op: &'a mut Builder<'b>) -> &'a mut Builder<'b> {
             "timezone": {"type": "string", "default": "UTC"},
             "overlap": {"type": "string", "enum": ["skip", "queue", "allow"], "default": "skip"},
             "catch_up": {"type": "string", "enum": ["latest", "all", "none"], "default": "latest"},
+            "expect_within": {"type": "string", "description": "A duration such as `26h`."},
             "params": {"type": "object"},
             "graph": {"type": "object", "description": "A graph document; its id is ignored."},
         },

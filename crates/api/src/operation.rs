@@ -239,4 +239,8 @@ operations! {
     PutDataset: POST "/v1/datasets",
     /// Stores one block of a dataset, if it matches the listing.
     PutDatasetBlock: PUT "/v1/datasets/{digest}/blocks/{number}",
+    /// Returns the text that a graph's current revision was submitted as.
+    ShowDocument: GET "/v1/graphs/{id}/document",
+    /// Makes the leader send a test message to each receiver of notifications.
+    TestNotifications: POST "/v1/notifications/test",
 }

@@ -21,8 +21,9 @@ impl Operation {
     ///
     /// True for every write, with these exceptions. Injecting and healing drill faults affect only one queen, must work
     /// without a quorum, and are deduplicated by their fault number. Storing and keeping a bundle or a dataset must
-    /// postpone its expiry each time, and are deduplicated by its digest. A scrub and the check of a backup change no
-    /// state. Nothing undoes the acceptance of a cluster, or the release of the files of the graphs that a request names.
+    /// postpone its expiry each time, and are deduplicated by its digest. A scrub, a test notification and the check
+    /// of a backup change no state. Nothing undoes the acceptance of a cluster, or the release of the files of the graphs
+    /// that a request names.
     pub fn takes_request_key(self) -> bool {
         self.method() != Method::GET
             && !matches!(
@@ -30,6 +31,7 @@ impl Operation {
                 Self::InjectFault
                     | Self::HealFault
                     | Self::Scrub
+                    | Self::TestNotifications
                     | Self::AcceptCluster
                     | Self::CheckBackupFiles
                     | Self::ReleaseFiles

@@ -245,6 +245,7 @@ string_enum! {
         ForagerQuarantined = "forager_quarantined",
         ForagerDiskFull = "forager_disk_full",
         TooManyKeys = "too_many_keys",
+        NotifyFailing = "notify_failing",
     }
 }
 
@@ -288,10 +289,13 @@ string_enum! {
 }
 
 string_enum! {
-    /// Selects the active or the paused schedules in a list.
+    /// Selects the active or the paused schedules in a list, or the active ones that are failing or late.
     ScheduleFilter {
         Active = "active",
         Paused = "paused",
+    }
+    added {
+        Unhealthy = "unhealthy",
     }
 }
 

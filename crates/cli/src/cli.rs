@@ -8,8 +8,9 @@ use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 use crate::chaos::{Chaos, Gate};
 use crate::commands::{
     check::Check, cluster::Cluster, completions::Completions, config::Config, debug::DebugArgs, events::Events,
-    fence::Fence, forager::Forager, graph::Graph, keeper::Keeper, keeper::Sentry, man::Man, node::Node, queen::Queen,
-    schedule::Schedule, schema::Schema, store::Store, submit::Submit, token::Token, tool::Tool, version::Version,
+    fence::Fence, forager::Forager, graph::Graph, keeper::Keeper, keeper::Sentry, man::Man, node::Node, notify::Notify,
+    queen::Queen, schedule::Schedule, schema::Schema, store::Store, submit::Submit, token::Token, tool::Tool,
+    version::Version,
 };
 use crate::console::Console;
 use crate::dev::Dev;
@@ -49,6 +50,7 @@ enum Command {
     Forager(Forager),
     Cluster(Cluster),
     Store(Store),
+    Notify(Notify),
     Token(Token),
     Pki(Pki),
     Drill(Drill),
@@ -95,6 +97,7 @@ impl Cli {
             Command::Forager(forager) => forager.run(global, console),
             Command::Tool(tool) => tool.run(global, console),
             Command::Cluster(cluster) => cluster.run(global, console),
+            Command::Notify(notify) => notify.run(global, console),
             Command::Store(store) => store.run(global, console),
             Command::Token(token) => token.run(global, console),
             Command::Pki(pki) => pki.run(console),

@@ -13,6 +13,7 @@ pub(crate) mod graph;
 pub(crate) mod keeper;
 pub(crate) mod man;
 pub(crate) mod node;
+pub(crate) mod notify;
 pub(crate) mod queen;
 pub(crate) mod schedule;
 pub(crate) mod schema;

@@ -24,6 +24,7 @@ use antfarm_cli_support::local_cluster::supervise::{Group, Pids, Supervision};
 use antfarm_cli_support::profile;
 use antfarm_env::{Env, SystemEnvironment};
 use antfarm_forager::Secrets;
+use antfarm_queen::QueenOptions;
 use anyhow::Context;
 use clap::Args;
 use tempfile::TempDir;
@@ -70,6 +71,9 @@ pub(crate) struct Dev {
     /// Start from this backup; its schedules and open graphs are paused
     #[arg(long, value_name = "FILE")]
     restore: Option<PathBuf>,
+    /// Send notifications to this webhook, as signed JSON or, for a URL of Slack, as its messages
+    #[arg(long, value_name = "URL", conflicts_with = "exec")]
+    notify: Option<String>,
     /// Do not restart a child that dies
     #[arg(long)]
     no_restart: bool,
@@ -120,6 +124,17 @@ impl Dev {
         daemon::block_on(self.run_cluster(&layout, (&tools, secrets), (submissions, backup), global, console))
     }
 
+    fn queen_options(&self, console: &Console) -> anyhow::Result<QueenOptions> {
+        let mut options = QueenOptions::default();
+        let Some(url) = &self.notify else { return Ok(options) };
+        let secret =
+            options.add_receiver(url, &rand::random()).map_err(|why| Stop::usage(format!("--notify: {why}")))?;
+        if let Some(secret) = secret {
+            console.info(&format!("notifications are signed with the secret {secret}"));
+        }
+        Ok(options)
+    }
+
     async fn run_cluster(
         &self,
         layout: &Layout,
@@ -136,8 +151,12 @@ impl Dev {
             quiet: false,
             interrupts: interrupts.clone(),
         };
-        let Specs { queens: queen_specs, foragers: forager_specs } =
-            self.cluster.write(layout, (tools, &secrets), self.cluster.allow_shell, &env)?;
+        let Specs { queens: queen_specs, foragers: forager_specs } = self.cluster.write(
+            layout,
+            (tools, &secrets),
+            (self.cluster.allow_shell, self.queen_options(console)?),
+            &env,
+        )?;
         if let Some(backup) = backup {
             Box::pin(backup.restore_local(&queen_specs[0].config, console)).await?;
         }

@@ -67,6 +67,11 @@ impl Client {
         self.read(paged(page, Operation::ListGraphs.path())).await
     }
 
+    /// Like [`Client::list_graphs`], for the graphs whose id contains `search`. A page can be empty and not the last.
+    pub async fn search_graphs(&self, page: &Page, search: &str) -> Result<GraphList, ClientError> {
+        self.read(crate::archive::searched(Operation::ListGraphs, page, Some(search))).await
+    }
+
     /// Returns a current or archived graph.
     pub async fn show_graph(&self, id: &str) -> Result<Graph, ClientError> {
         self.read(path(Operation::ShowGraph, &[id])).await

@@ -1,7 +1,7 @@
 //! Requests about the health of the queens.
 
 use antfarm_api::Operation;
-use antfarm_api::views::{ClusterHealth, Scrubbed};
+use antfarm_api::views::{ClusterHealth, NotificationTest, Scrubbed};
 
 use crate::address::path;
 use crate::client::Client;
@@ -17,6 +17,11 @@ impl Client {
     /// older than 0.3.0.
     pub async fn accept_cluster(&self) -> Result<Option<ClusterHealth>, ClientError> {
         if_supported(self.post(path(Operation::AcceptCluster, &[]), &serde_json::Map::new()).await)
+    }
+
+    /// Makes the leader send a test message to each receiver of notifications. `None` if it is older than 0.3.0.
+    pub async fn test_notifications(&self) -> Result<Option<NotificationTest>, ClientError> {
+        if_supported(self.post(path(Operation::TestNotifications, &[]), &serde_json::Map::new()).await)
     }
 
     /// Makes the responding queen verify its files. `None` if it is older than 0.3.0.

@@ -97,6 +97,7 @@ impl From<GraphDefinition> for Workflow {
             bundle: _,
             on_cancel: _,
             params: _,
+            document: _,
             result: _,
             nodes,
         } = graph;

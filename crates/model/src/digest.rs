@@ -101,8 +101,18 @@ impl GraphDefinition {
     /// The digest of only the fields that release 0.1.0 has. The full digest builds on it, and adds newer fields only
     /// if they differ from their defaults.
     fn plain_digest(&self) -> [u8; 32] {
-        let Self { id, on_failure, on_deadline, max_parallel: _, bundle: _, on_cancel: _, params: _, result: _, nodes } =
-            self;
+        let Self {
+            id,
+            on_failure,
+            on_deadline,
+            max_parallel: _,
+            bundle: _,
+            on_cancel: _,
+            params: _,
+            document: _,
+            result: _,
+            nodes,
+        } = self;
         let mut encoder = Encoder(Sha256::new_with_prefix(b"antfarm graph 1\n"));
         encoder.text(id.as_str());
         encoder.number(match on_failure {

@@ -55,6 +55,8 @@ pub struct GraphDefinition {
     pub on_cancel: OnCancel,
     /// The values that the submission gave. They are already substituted, and are not part of the digest.
     pub params: GivenParams,
+    /// The text that was submitted, if the cluster keeps it. It is not part of the digest.
+    pub document: Option<Arc<str>>,
     /// In a child, the result of its parent.
     pub result: Option<Args>,
     /// The nodes. There is at least one, and their dependencies form no cycle.
@@ -68,8 +70,8 @@ pub type GivenParams = BTreeMap<String, Option<String>>;
 impl GraphDefinition {
     /// A graph with this id and these nodes, and defaults for all other fields.
     pub fn new(id: Name, nodes: Vec<NodeDefinition>) -> Self {
-        let (on_failure, on_deadline, on_cancel, params) = Default::default();
-        Self { id, on_failure, on_deadline, max_parallel: None, bundle: None, on_cancel, params, result: None, nodes }
+        let (on_failure, on_deadline, max_parallel, bundle, on_cancel, params, document, result) = Default::default();
+        Self { id, on_failure, on_deadline, max_parallel, bundle, on_cancel, params, document, result, nodes }
     }
 
     /// Whether any node has inputs or outputs, so that the graph needs an object store. A bundle needs none.

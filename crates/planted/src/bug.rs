@@ -186,6 +186,8 @@ bugs! {
         "L17: a copy of the store is told from the live one";
     76 OutputsWaitForArchive: "Expired outputs are deleted only after a write to the archive, which a full store refuses.",
         "L14: finished graphs are archived";
+    77 NoticeDroppedBeforeDelivery: "The leader takes a notification for delivered before it has sent it.",
+        "L18: each failure is reported at least once";
 }
 
 impl Bug {

@@ -5,6 +5,7 @@
 
 mod backup;
 mod check;
+pub(crate) mod notify;
 mod options;
 mod parse;
 mod print;

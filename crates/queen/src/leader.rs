@@ -10,6 +10,7 @@
 //!      ├── proposals          batches commands into log entries
 //!      ├── schedules          a task that fires schedules
 //!      ├── evaluator          a task that evaluates conditions and starts sub-graphs
+//!      ├── notifier           a task that delivers notifications
 //!      └── foragers           the leader's side of the forager protocol
 //!          ├── registration   hellos that wait for a log entry
 //!          ├── sessions       which session belongs to which incarnation
@@ -48,6 +49,7 @@ mod large_arguments;
 mod leadership;
 mod lease;
 mod liveness;
+mod notifier;
 mod outages;
 mod outbox;
 mod outgrown;

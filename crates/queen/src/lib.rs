@@ -16,6 +16,7 @@ mod health;
 mod history;
 mod leader;
 mod metrics;
+mod notify;
 mod peers;
 mod proposal_queue;
 mod queen;
@@ -24,6 +25,7 @@ mod settings;
 mod shared;
 mod status;
 mod store;
+mod wording;
 
 #[doc(hidden)]
 pub use backups::list_backups;

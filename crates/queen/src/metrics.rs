@@ -7,6 +7,7 @@ mod drills;
 mod files;
 mod forager_requests;
 mod gauges;
+mod notifications;
 mod page;
 pub(crate) mod ready_age;
 mod resources;
@@ -363,6 +364,7 @@ impl Metrics {
         page.gauges("antfarm_queen_flaws", "1 for each flaw that makes this queen less fit to lead.", "flaw", flaws);
         files::add(&mut page, shared);
         shared.replica.read(|state| schedules::add(&mut page, state, WallTime(shared.env.wall_ms())));
+        shared.replica.read(|state| notifications::add(&mut page, state, &shared.notifier));
         shared.replica.read(|state| drills::add(&mut page, state, WallTime(shared.env.wall_ms())));
         shared.replica.read(|state| resources::add(&mut page, state));
         let full_disks = if leads { shared.sessions.presence.full_disks().len() } else { 0 };

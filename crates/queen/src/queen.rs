@@ -26,6 +26,7 @@ use crate::faults::{Faults, ProcessFault};
 use crate::history;
 use crate::leader;
 use crate::metrics::Metrics;
+use crate::notify::{self, Notifier};
 use crate::peers::pool::Pool;
 use crate::proposal_queue::ProposalQueue;
 use crate::sessions::Sessions;
@@ -180,6 +181,7 @@ fn start_services(
             faults,
             history,
             metrics,
+            notifier: Notifier::default(),
             sessions,
             liveness,
         });
@@ -190,6 +192,9 @@ fn start_services(
         env.spawn(until_stopped(crate::health::run(shared.clone()), stop.subscribe()));
         env.spawn(until_stopped(history::follow_leaders(shared.clone()), stop.subscribe()));
         env.spawn(until_stopped(store::run(shared.clone()), stop.subscribe()));
+        if !shared.options.notify.is_empty() {
+            env.spawn(until_stopped(notify::run(shared.clone()), stop.subscribe()));
+        }
         let (ended, leader_ended) = oneshot::channel();
         let probes = Arc::new(Notify::new());
         let inputs = leader::Inputs { requests, session_events, stop: stop.subscribe(), probes: probes.clone() };

@@ -16,6 +16,7 @@ use crate::events::Events;
 use crate::faults::Faults;
 use crate::history::Recorder;
 use crate::metrics::Metrics;
+use crate::notify::Notifier;
 use crate::peers::pool::Pool;
 use crate::proposal_queue::ProposalQueue;
 use crate::sessions::Sessions;
@@ -48,6 +49,7 @@ pub(crate) struct Parts {
     pub(crate) faults: Faults,
     pub(crate) history: Recorder,
     pub(crate) metrics: Metrics,
+    pub(crate) notifier: Notifier,
     pub(crate) sessions: Sessions,
     pub(crate) store: StoreHandle,
     /// The leader's forager liveness data and clock reading, as of the last tick. `None` on a follower.

@@ -27,6 +27,7 @@ mod lease;
 mod limits;
 mod lose;
 mod nodes;
+mod notify;
 mod outgrown;
 mod pause_graph;
 mod quarantine;
@@ -116,6 +117,7 @@ impl State {
         let answers = entry.commands.iter().map(apply).collect();
         step.begin_phase();
         step.run_backlog();
+        step.add_notices();
         let events = step.finish();
         #[cfg(checked_state)]
         self.check_after_apply();
@@ -166,6 +168,7 @@ impl Step<'_> {
             Command::Files(command) => self.files(command),
             Command::Backup(command) => Ok(self.backup(*command)),
             Command::Archive(command) => self.archive(command),
+            Command::Notify(command) => Ok(self.notify(command)),
             Command::Flow(command) => self.flow(command),
             Command::Resources(command) => self.resources(command),
             Command::DeleteTool { name } => self.delete_tool(name),

@@ -12,6 +12,7 @@ mod event;
 mod files;
 mod flow;
 mod lease;
+mod notify;
 mod outcome;
 mod request;
 mod resources;
@@ -41,6 +42,7 @@ pub use event::Event;
 pub use files::FilesCommand;
 pub use flow::FlowCommand;
 pub use lease::LeaseCommand;
+pub use notify::NotifyCommand;
 pub use outcome::{Outcome, Refusal};
 pub use request::RequestCommand;
 pub use resources::ResourceCommand;
@@ -251,6 +253,8 @@ pub enum Command {
     Archive(Box<ArchiveCommand>),
     /// Runs a finished graph again, keeping the results that still hold. Needs feature level 2.
     Retry(Box<RetryCommand>),
+    /// A change of the notifications' outbox. Needs feature level 4.
+    Notify(Box<NotifyCommand>),
 }
 
 impl Command {

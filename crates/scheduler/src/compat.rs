@@ -49,6 +49,9 @@ impl Command {
         let tool = |manifest: &Manifest, disconnect_grace, limits| {
             Self::define_tool(Tool { disconnect_grace, limits, ..manifest.clone().into() })
         };
+        let schedule = |definition, bundle| {
+            Self::Schedule(ScheduleCommand::Apply { definition: Arc::clone(definition), bundle, expect_within: None })
+        };
         Cow::Owned(match self {
             Self::PutTool(manifest) => tool(manifest, None, ToolLimits::default()),
             Self::PutLimitedTool(limited) => tool(&limited.manifest, limited.grace, limited.limits),
@@ -59,9 +62,8 @@ impl Command {
                 Some(outcome) => Self::End { forager: *forager, attempts: *attempts, outcome },
                 None => return Cow::Borrowed(self),
             },
-            Self::Schedule(ScheduleCommand::Put(definition)) => {
-                Self::Schedule(ScheduleCommand::Define { definition: Arc::clone(definition), bundle: None })
-            }
+            Self::Schedule(ScheduleCommand::Put(definition)) => schedule(definition, None),
+            Self::Schedule(ScheduleCommand::Define { definition, bundle }) => schedule(definition, *bundle),
             &Self::RetryGraph(retry) => retry.into(),
             Self::Schedule(ScheduleCommand::Trigger { id, request }) => Self::Schedule(ScheduleCommand::TriggerRun {
                 id: id.clone(),
@@ -96,8 +98,12 @@ impl Command {
                     AttemptOutcome::Failed { kind: *kind, message: format!("{PERMANENT_FAILURE}{message}").into() };
                 Self::End { forager: *forager, attempts: *attempts, outcome }
             }
-            Self::Schedule(ScheduleCommand::Define { definition, bundle: None }) => {
-                Self::Schedule(ScheduleCommand::Put(Arc::clone(definition)))
+            Self::Schedule(
+                ScheduleCommand::Define { definition, bundle: None }
+                | ScheduleCommand::Apply { definition, bundle: None, expect_within: None },
+            ) => Self::Schedule(ScheduleCommand::Put(Arc::clone(definition))),
+            Self::Schedule(ScheduleCommand::Apply { definition, bundle, expect_within: None }) => {
+                Self::Schedule(ScheduleCommand::Define { definition: Arc::clone(definition), bundle: *bundle })
             }
             Self::Retry(retry) if retry.revision.is_none() && retry.from.len() <= 1 => {
                 let RetryCommand { graph, run, ref from, repeat_irrevocable, revision: _ } = **retry;

@@ -86,6 +86,8 @@ pub enum Rule {
     StoreUpkeep,
     /// The state holds datasets, which bundles list and nodes take as inputs.
     Datasets,
+    /// The state holds an outbox for notifications, and how the runs ended that have left a schedule's history.
+    Notifications,
 }
 
 impl Rule {
@@ -128,6 +130,7 @@ impl Rule {
             | Self::TriggerParams
             | Self::StoreUpkeep
             | Self::Datasets
+            | Self::Notifications
             | Self::AnySucceeded => FeatureLevel::V4,
         }
     }

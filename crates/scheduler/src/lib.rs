@@ -63,8 +63,8 @@ pub use storage::{LoadError, Snapshot};
 pub use apply::RetryBasis;
 #[doc(hidden)]
 pub use command::{
-    ArchiveCommand, BackupCommand, Blocker, BlockerState, FilesCommand, FlowCommand, PassedDeadlines, RequestCommand,
-    ResourceCommand, RestoreCommand,
+    ArchiveCommand, BackupCommand, Blocker, BlockerState, FilesCommand, FlowCommand, NotifyCommand, PassedDeadlines,
+    RequestCommand, ResourceCommand, RestoreCommand,
 };
 #[doc(hidden)]
 pub use decide::{
@@ -85,5 +85,7 @@ pub use state::{
     RequestCounts, RequestError, RequestId, Reservation, RestorePause, RetryReason, Revision, Stage, StoredBundle,
     TokenChange, Tool, UsageTotals,
 };
+#[doc(hidden)]
+pub use state::{Cursor, Health, HealthStatus, Notice, NoticeKind, Outbox, Reported, Streak};
 #[doc(hidden)]
 pub use storage::Loader;

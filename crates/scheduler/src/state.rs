@@ -21,6 +21,7 @@ mod kinds;
 mod lease;
 mod limiter;
 mod memory;
+mod outbox;
 mod quarantine;
 mod reply;
 mod request;
@@ -77,6 +78,7 @@ pub use lease::LeaseTerms;
 pub(crate) use limiter::Limiter;
 pub use limiter::ToolUsage;
 pub(crate) use memory::of_core;
+pub use outbox::{Cursor, Notice, NoticeKind, Outbox};
 pub(crate) use quarantine::Backoff;
 pub use quarantine::{Penalties, ToolQuarantine};
 pub use reply::Reply;
@@ -93,6 +95,7 @@ pub(crate) use revision::{Carried, CompileChild, Moved, Moves, Renumbering};
 pub use schedule::{
     Advance, Run, RunKind, RunOutcome, RunRecord, RunTotals, ScheduleEvent, ScheduleRecord, SkipReason, Times,
 };
+pub use schedule::{Health, HealthStatus, Reported, Streak};
 pub(crate) use schedule::{Next, Pause, Queued, Schedules, Trigger, definition_bytes};
 pub use settings::{Policy, Settings};
 pub(crate) use shape::{
@@ -136,6 +139,7 @@ pub(crate) struct Core {
     pub(crate) drill: Option<Drill>,
     pub(crate) drill_history: Arc<DrillHistory>,
     pub(crate) schedules: Schedules,
+    pub(crate) outbox: Arc<Outbox>,
     pub(crate) access: Access,
     pub(crate) requests: Requests,
     pub(crate) files: Files,

@@ -15,13 +15,17 @@ use crate::support::fixtures::{GRAPH_TIMEOUT, SHORT_TIMEOUT, array};
 const SERIES: &str = include_str!("monitoring/series.txt");
 
 /// Metrics that can be absent on a healthy cluster without TLS. Other tests cover the counters in this list.
-const OPTIONAL_METRICS: [&str; 13] = [
+const OPTIONAL_METRICS: [&str; 17] = [
     "antfarm_backup_age_seconds",
     "antfarm_certificate_expiry_seconds",
     "antfarm_drill_last_pass_age_seconds",
     "antfarm_elections_total",
+    "antfarm_notifications_pending",
     "antfarm_reissues_total",
     "antfarm_rejects_total",
+    "antfarm_schedule_failures_in_a_row",
+    "antfarm_schedule_last_success_seconds",
+    "antfarm_schedule_late",
     "antfarm_secret_foragers",
     "antfarm_stale_messages_total",
     "antfarm_tool_cpu_seconds_total",

@@ -110,6 +110,18 @@ impl Graph {
     }
 }
 
+/// The text of a graph's current revision.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[non_exhaustive]
+pub struct GraphDocument {
+    /// The YAML or JSON as it was submitted, with its parameters unresolved. The cluster keeps it for a single submission
+    /// of at most 64 KiB that has parameters or a node with `run`, from feature level 4. Otherwise it is null.
+    pub document: Option<String>,
+    /// The revision's number, from 1.
+    pub revision: u32,
+}
+
 /// The run of a schedule that a graph is.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema))]
@@ -245,6 +257,10 @@ pub struct Trouble {
     /// The current state.
     #[cfg_attr(test, schema(value_type = InstanceState))]
     pub state: String,
+    /// The `for_each` item of the instance, or else of its nearest parent, as JSON that is cut to 100 characters.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(test, schema(nullable = false))]
+    pub item: Option<String>,
     /// Why the instance has no result.
     pub reason: Option<String>,
     /// The cause in `reason`, as one line of at most 500 characters. Queens before 0.3.0 omit it.

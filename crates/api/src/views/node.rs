@@ -21,6 +21,10 @@ pub struct Node {
     pub node: String,
     /// The index, for an instance of an array node.
     pub index: Option<u32>,
+    /// The `for_each` item of the instance, or else of its nearest parent, as JSON that is cut to 100 characters.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(test, schema(nullable = false))]
+    pub item: Option<String>,
     /// The tool name.
     pub tool: String,
     /// The tool's cost class.

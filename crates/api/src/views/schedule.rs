@@ -64,6 +64,29 @@ pub struct Schedule {
     /// The digest of the bundle with the graph's `files`; omitted if it has none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub bundle: Option<String>,
+    /// The longest time without a success that counts as normal; omitted if none is set.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(test, schema(nullable = false))]
+    pub expect_within: Option<String>,
+    /// Whether the runs succeed, and in time. Queens before 0.3.0 omit it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(test, schema(nullable = false))]
+    pub health: Option<ScheduleHealth>,
+}
+
+/// The health of a schedule. Backfills and cancelled runs do not count.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[non_exhaustive]
+pub struct ScheduleHealth {
+    /// `ok`, `failing` or `late`.
+    pub status: String,
+    /// When the latest successful run ended (RFC 3339).
+    pub last_success: Option<String>,
+    /// The number of runs after it that failed, expired or were refused.
+    pub failures_in_a_row: u64,
+    /// What is wrong; null if nothing is.
+    pub detail: Option<String>,
 }
 
 /// Counts of a schedule's runs by outcome.

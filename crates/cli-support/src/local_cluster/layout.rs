@@ -24,7 +24,7 @@ use clap::ValueEnum;
 use super::child::Spec;
 use crate::Global;
 use crate::Tool;
-use crate::cluster_dir::{ClusterDir, secure_forager, secure_queen};
+use crate::cluster_dir::{ClusterDir, SECRET, secure_forager, secure_queen};
 use crate::connection;
 use crate::exit::Stop;
 
@@ -284,8 +284,18 @@ impl Layout {
     /// Like [`Layout::write_queens`], with this store and automatic backups in it.
     #[doc(hidden)]
     pub fn write_queens_with(&self, env: &Env, store: Option<&StoreConfig>) -> anyhow::Result<Vec<Spec>> {
+        self.write_queens_from(QueenOptions::default(), env, store)
+    }
+
+    /// Like [`Layout::write_queens_with`], with further options.
+    #[doc(hidden)]
+    pub fn write_queens_from(
+        &self,
+        mut options: QueenOptions,
+        env: &Env,
+        store: Option<&StoreConfig>,
+    ) -> anyhow::Result<Vec<Spec>> {
         let cluster_id = self.cluster_id(env)?;
-        let mut options = QueenOptions::default();
         options.allowed_hosts = vec!["localhost".to_owned()];
         // `binary` may be a release that rejects `[repair]`.
         (options.repair_enabled, options.drills_enabled) = (self.binary.is_none(), true);
@@ -388,7 +398,12 @@ impl Layout {
     fn write(&self, role: &'static str, name: String, config: &str) -> anyhow::Result<Spec> {
         let folder = self.folder(&name);
         let path = folder.join(format!("{role}.toml"));
-        let written = fs::create_dir_all(&folder).and_then(|()| fs::write(&path, config));
+        let written = fs::create_dir_all(&folder).and_then(|()| {
+            // It may have the URL of a webhook.
+            let mut file = fs::File::create(&path)?;
+            file.set_permissions(std::os::unix::fs::PermissionsExt::from_mode(SECRET))?;
+            io::Write::write_all(&mut file, config.as_bytes())
+        });
         written.with_context(|| format!("cannot write {}", path.display()))?;
         Ok(Spec { log: folder.join("log"), name, role, config: path, token: None, binary: self.binary.clone() })
     }

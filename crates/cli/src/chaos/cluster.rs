@@ -84,7 +84,12 @@ impl Cluster {
                 *command = gate.before(command.iter().map(String::as_str), tool.base.options.persistent);
             }
         }
-        let specs = args.write(&layout, (&tools, &secrets), args.allow_shell || has_stubs, &env)?;
+        let specs = args.write(
+            &layout,
+            (&tools, &secrets),
+            (args.allow_shell || has_stubs, antfarm_queen::QueenOptions::default()),
+            &env,
+        )?;
         // The programs under test may keep the machine too busy for an election.
         let global = &Global { timeout: global.timeout.max(REQUEST_TIMEOUT), ..global.clone() };
         let queens = layout.urls().into_iter().map(|url| connection::client(&layout.credentials(global), &[url]));

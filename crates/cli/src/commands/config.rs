@@ -204,8 +204,12 @@ impl Config {
                         }
                         let store = options.store();
                         let backups = options.backup_store().filter(|own| Some(own) != store.as_ref());
-                        for problem in
-                            [missing_paths("store", store.as_ref()), missing_paths("backup", backups.as_ref())].concat()
+                        for problem in [
+                            missing_paths("store", store.as_ref()),
+                            missing_paths("backup", backups.as_ref()),
+                            options.unusable_receivers(),
+                        ]
+                        .concat()
                         {
                             console.info(&format!("warning: {}", text.locate(&problem)));
                         }
@@ -252,7 +256,7 @@ impl Role {
             (Self::Queen, None) => Ok(QueenConfig::example().print()),
             (Self::Queen, Some(text)) => {
                 let (config, options) = text.queen()?;
-                Ok(config.print_with_options(&options))
+                Ok(config.print_with_options(&options.without_webhooks()))
             }
             (Self::Forager, None) => Ok(FORAGER.to_owned()),
             (Self::Forager, Some(text)) => {

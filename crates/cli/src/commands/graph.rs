@@ -2,6 +2,7 @@
 
 mod change;
 mod list;
+mod logs;
 mod results;
 mod resume;
 pub(super) mod retry;
@@ -34,6 +35,7 @@ enum Command {
     Retry(retry::Retry),
     Delete(change::Delete),
     Results(results::Results),
+    Logs(logs::Logs),
 }
 
 impl Graph {
@@ -48,6 +50,7 @@ impl Graph {
             Command::Retry(retry) => retry.run(&client, console).await,
             Command::Delete(delete) => delete.run(&client, console).await,
             Command::Results(results) => results.run(&client, console).await,
+            Command::Logs(logs) => logs.run(&client, console).await,
         })
     }
 }

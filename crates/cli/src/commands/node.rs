@@ -5,7 +5,7 @@ mod decide;
 mod download;
 mod explain;
 mod files;
-mod logs;
+pub(super) mod logs;
 mod pending;
 mod show;
 

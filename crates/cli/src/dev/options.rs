@@ -7,6 +7,7 @@ use antfarm_cli_support::local_cluster::layout::{Engine, Layout};
 use antfarm_env::Env;
 use antfarm_forager::{Capacity, INSTALL_LABEL, Secrets};
 use antfarm_model::{Name, Resources};
+use antfarm_queen::QueenOptions;
 use anyhow::Context;
 use clap::Args;
 
@@ -103,7 +104,7 @@ impl ClusterArgs {
         &self,
         layout: &Layout,
         (tools, secrets): (&[Tool], &Secrets),
-        allow_shell: bool,
+        (allow_shell, queen_options): (bool, QueenOptions),
         env: &Env,
     ) -> anyhow::Result<Specs> {
         let capacities = resources::capacities(&self.resource, &Capacity::detect(env), self.foragers)?;
@@ -111,7 +112,7 @@ impl ClusterArgs {
         let shell_cwd = shell_cwd.context("--allow-shell: cannot resolve the current directory")?;
         // A restored cluster gets this store too, so it cannot change the objects of the cluster that was backed up.
         let store = layout.create_store()?;
-        let queens = layout.write_queens_with(env, Some(&store))?;
+        let queens = layout.write_queens_from(queen_options, env, Some(&store))?;
         let programs: Vec<_> = tools.iter().map(|tool| tool.base.clone()).collect();
         let foragers =
             layout.write_foragers_with(&programs, shell_cwd.as_deref(), secrets, Some(&store), &capacities)?;

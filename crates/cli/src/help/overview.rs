@@ -8,7 +8,7 @@ use clap::Command;
 pub(super) const GROUPS: [(&str, &[&str]); 5] = [
     ("Try it on this machine", &["dev", "chaos", "bench"]),
     ("Graphs", &["check", "submit", "graph", "node", "schedule", "events"]),
-    ("Cluster", &["cluster", "forager", "tool", "store", "token", "drill", "debug"]),
+    ("Cluster", &["cluster", "forager", "tool", "store", "notify", "token", "drill", "debug"]),
     ("For tool scripts", &["fence"]),
     ("Daemons and utilities", &["queen", "pki", "config", "schema", "completions", "man", "version"]),
 ];

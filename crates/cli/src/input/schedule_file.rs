@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use antfarm_model::document::{self, Format, Includes, ReadOptions, ScheduleFile};
-use antfarm_model::{Fault, GraphDefinition, Limits, Schedule, Timing, WallTime};
+use antfarm_model::{Fault, GraphDefinition, Limits, Schedule, Span, Timing, WallTime};
 use serde_json::json;
 
 use crate::console::Console;
@@ -55,6 +55,11 @@ impl ScheduleSource {
         let next_time = |timing: &Timing, zone: &str| antfarm_calendar::next_time(timing, zone, now);
         let checked = self.parse()?.compile(&Limits::default(), &self.options, &next_time);
         checked.map_err(|errors| errors.into_iter().map(|error| self.in_file(error)).collect())
+    }
+
+    /// The schedule's `expect_within`, if [`Self::check`] has passed.
+    pub(crate) fn expect_within(&self) -> Option<Span> {
+        self.parse().ok()?.expect_within()
     }
 
     /// The `files` and local inputs of the graph of `schedule`, which [`Self::check`] returned.
@@ -130,7 +135,7 @@ fn graph_of(schedule: &Schedule) -> Option<document::Tree<'_>> {
 }
 
 /// The request body that applies `schedule`, with the bundle's datasets in place of its local inputs.
-pub(crate) fn body(schedule: &Schedule, bundle: Option<&Packed>) -> String {
+pub(crate) fn body(schedule: &Schedule, expect_within: Option<Span>, bundle: Option<&Packed>) -> String {
     let replaced = bundle.filter(|it| !it.datasets.is_empty()).and_then(|packed| {
         let mut tree = graph_of(schedule)?;
         datasets::replace_paths(&mut tree, &packed.datasets);
@@ -140,10 +145,13 @@ pub(crate) fn body(schedule: &Schedule, bundle: Option<&Packed>) -> String {
         Timing::Cron(expression) => ("cron", expression.to_string()),
         Timing::Every(span) => ("every", span.to_string()),
     };
-    let fields = json!({
+    let mut fields = json!({
         key: timing, "timezone": schedule.timezone, "overlap": schedule.overlap.as_str(),
         "catch_up": schedule.catch_up.as_str(), "params": schedule.params,
     });
+    if let Some(span) = expect_within {
+        fields["expect_within"] = span.to_string().into();
+    }
     // The graph is spliced in as text, which keeps the order of its nodes.
     format!("{{\"graph\":{},{}", replaced.as_deref().unwrap_or(&schedule.graph), &fields.to_string()[1..])
 }

@@ -121,16 +121,14 @@ async fn follow(
     events: mpsc::Sender<FilesEvent>,
 ) {
     let mut retry_interval = MIN_RETRY_INTERVAL;
-    while markers.wait_for(Option::is_some).await.is_ok() {
+    while markers.wait_for(Option::is_some).await.is_ok() && markers.has_changed().is_ok() {
         let marker = markers.borrow_and_update().expect("a marker is never withdrawn");
         let is_verified = finding.borrow().is_verified;
         // A renewal must not interrupt a check: they come sooner than a request to a silent store fails.
         let mut later = markers.clone();
         let report = tokio::select! {
             biased;
-            is_held = async { later.wait_for(|now| !is_same_store(*now, marker)).await.is_ok() } => {
-                if is_held { continue } else { return }
-            }
+            () = async { drop(later.wait_for(|now| !is_same_store(*now, marker)).await) } => continue,
             report = check(store.as_ref(), marker, is_verified) => report,
         };
         let is_settled = matches!(report.status, StoreStatus::Same | StoreStatus::Unconfigured);

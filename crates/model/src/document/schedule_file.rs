@@ -12,7 +12,8 @@ use super::schedule::compile_run;
 use super::{Format, ReadOptions, Tree, Value, lint, params, read};
 use crate::{CatchUp, Fault, GraphDefinition, Limits, Name, Overlap, Schedule, ScheduledTime, Span, Timing};
 
-const FIELDS: [&str; 8] = ["id", "cron", "every", "timezone", "overlap", "catch_up", "params", "graph"];
+const FIELDS: [&str; 9] =
+    ["id", "cron", "every", "timezone", "overlap", "catch_up", "params", "graph", "expect_within"];
 
 /// A parsed schedule file. Its `graph` field holds either the graph or the path of a graph file.
 pub struct ScheduleFile<'a> {
@@ -117,6 +118,9 @@ impl<'a> ScheduleFile<'a> {
         let timezone = fields.optional("timezone", &mut errors, text).unwrap_or("UTC");
         let overlap = fields.optional("overlap", &mut errors, |place, errors| place.one_of(&Overlap::NAMED, errors));
         let catch_up = fields.optional("catch_up", &mut errors, |place, errors| place.one_of(&CatchUp::NAMED, errors));
+        if fields.optional("expect_within", &mut errors, parsed::<Span>) == Some(Span(0)) {
+            self.report("expect_within", &mut errors, "must be greater than zero".to_owned());
+        }
         let mut params = fields.optional("params", &mut errors, param_values).unwrap_or_default();
         params.extend(options.params.clone());
         for name in Schedule::TIME_PARAMS.into_iter().filter(|name| params.remove(*name).is_some()) {
@@ -147,6 +151,13 @@ impl<'a> ScheduleFile<'a> {
                 Err(errors.finish().into_iter().chain(run.err().into_iter().flatten().map(Self::in_graph)).collect())
             }
         }
+    }
+
+    /// The value of `expect_within`, which [`Self::compile`] checks.
+    #[doc(hidden)]
+    pub fn expect_within(&self) -> Option<Span> {
+        let place = Place { tree: self.tree.field("expect_within")?, path: &Path::Root };
+        parsed(place, &mut Errors::default())
     }
 
     /// Warnings about text in the graph that is valid but probably not meant, with paths relative to the graph.

@@ -45,6 +45,7 @@ pub(super) async fn run(shared: &Shared) {
         monitor.observed.archive.observe(&shared.store);
         monitor.observed.lost_data.observe(shared, &status);
         monitor.observed.health.observe(shared, &status);
+        monitor.observed.notify_problems = shared.notifier.problems();
         shared.alarms.publish(rules::evaluate(&monitor.observed));
         tokio::time::sleep(TICK).await;
     }

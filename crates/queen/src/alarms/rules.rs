@@ -61,6 +61,8 @@ pub(super) struct Observations {
     /// The settings in this queen's configuration file that are ignored because the cluster is at feature level 1.
     pub(super) inactive_settings: Vec<&'static str>,
     pub(super) work: WorkScan,
+    /// Why notifications are not delivered.
+    pub(super) notify_problems: Vec<String>,
     pub(super) lost_data: LostData,
     pub(super) health: HealthObservations,
     pub(super) store: StoreObservations,
@@ -90,6 +92,7 @@ pub(super) fn evaluate(observed: &Observations) -> Vec<Alarm> {
         dns_failing,
         queen_repaired,
         two_voters,
+        notify_failing,
     ];
     let per_member = [
         flaws,
@@ -125,6 +128,10 @@ fn commit_stalled(observed: &Observations) -> Option<Alarm> {
         return None;
     };
     Some(critical(AlarmName::CommitStalled, member, message))
+}
+
+fn notify_failing(Observations { member, notify_problems, .. }: &Observations) -> Option<Alarm> {
+    (!notify_problems.is_empty()).then(|| warning(AlarmName::NotifyFailing, Some(*member), notify_problems.join("; ")))
 }
 
 fn peer_unreachable(observed: &Observations) -> Vec<Alarm> {

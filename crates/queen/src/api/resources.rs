@@ -11,6 +11,7 @@ pub(crate) mod foragers;
 pub(crate) mod graphs;
 pub(crate) mod health;
 pub(crate) mod nodes;
+pub(crate) mod notifications;
 pub(crate) mod schedules;
 pub(crate) mod store;
 pub(crate) mod tokens;

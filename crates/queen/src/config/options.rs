@@ -10,6 +10,7 @@ use antfarm_tls::{Files, LoadError, Tls};
 use serde::{Deserialize, Serialize};
 use toml::{Table, Value};
 
+use super::notify::Receiver;
 use super::settings::SETTINGS;
 use super::{QueenConfig, Size};
 
@@ -142,6 +143,8 @@ pub struct QueenOptions {
     pub(super) store_kms_key_id: Option<String>,
     #[serde(rename = "store.proxy", skip_serializing_if = "Option::is_none")]
     pub(super) store_proxy: Option<String>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) notify: Vec<Receiver>,
     #[serde(skip)]
     pub(super) store_backend: Option<InjectedBackend>,
 }
@@ -158,6 +161,7 @@ impl QueenOptions {
         for path in [&mut self.tls_ca, &mut self.tls_cert, &mut self.tls_key].into_iter().chain(of_backups).flatten() {
             *path = directory.join(&path);
         }
+        self.notify.iter_mut().for_each(|receiver| receiver.resolve_in(directory));
         if let Some(store) = self.store() {
             self.set_store(Some(store.resolved_in(directory)));
         }
@@ -194,7 +198,7 @@ impl QueenOptions {
             Some((section, name)) => file.get_mut(section).and_then(Value::as_table_mut)?.remove(name),
             None => file.remove(key),
         };
-        let keys = SETTINGS.iter().filter(|setting| setting.is_option).map(|setting| setting.key);
+        let keys = SETTINGS.iter().filter(|setting| setting.is_option).map(|setting| setting.key).chain(["notify"]);
         let mut options: Table = keys.filter_map(|key| Some((key.to_owned(), remove(key)?))).collect();
         // Include any remaining keys of these sections, so that deserialization reports them as unknown.
         for section in SECTIONS {
@@ -234,7 +238,7 @@ impl QueenOptions {
             ),
         ];
         let broken = rules.into_iter().filter(|(broken, _)| *broken).map(|(_, error)| error.to_owned());
-        hosts.chain(broken).chain(self.store_error().or_else(|| self.backup_error()))
+        hosts.chain(broken).chain(self.store_error().or_else(|| self.backup_error())).chain(self.notify_errors())
     }
 }
 

@@ -97,6 +97,9 @@ impl QueenConfig {
                 None => writeln!(text, "# {name} = \"\""),
             };
         }
+        if let Some(receivers) = options.get("notify") {
+            let _ = write!(text, "\n{}", toml::Table::from_iter([("notify".to_owned(), receivers.clone())]));
+        }
         text
     }
 }

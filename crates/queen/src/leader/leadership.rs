@@ -38,6 +38,7 @@ pub(super) struct Leadership {
     schedules: Schedules,
     evaluator: Evaluator,
     _outgrown: Worker,
+    _notifier: Option<Worker>,
 }
 
 /// Why a leadership must end.
@@ -66,6 +67,7 @@ impl Leadership {
             schedules: Schedules::start(context.clone()),
             evaluator: Evaluator::start(context.clone()),
             _outgrown: Worker::start(&context, |context, _| super::outgrown::run(context)),
+            _notifier: super::notifier::start(&context),
             context,
         }
     }

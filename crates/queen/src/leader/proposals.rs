@@ -193,6 +193,7 @@ fn size_of_command(command: &Command) -> usize {
         Command::Retry(command) => command.size(),
         Command::Files(command) => command.size(),
         Command::Archive(command) => command.size(),
+        Command::Notify(command) => command.size(),
         Command::Flow(command) => command.size(),
         Command::Resources(command) => command.size(),
         Command::DefineTool(tool) => tool.resources.bytes(),

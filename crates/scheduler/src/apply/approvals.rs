@@ -57,6 +57,7 @@ impl Step<'_> {
     /// Makes instances wait for their answers, and follows those that came early.
     pub(super) fn ask(&mut self, instances: &Instances) {
         self.set_stage(instances, Stage::Asking);
+        self.asked.push(*instances);
         self.announce(instances.graph);
         self.charge(instances.len as usize);
         instances.iter().for_each(|id| self.follow_answer(id));

@@ -67,6 +67,7 @@ impl State {
             require_decisions(graph, (0..).map(NodeNo).take(graph.shape.node_count()), &unknown);
         }
         core.schedules.pause_all();
+        core.outbox = Arc::default(); // the previous cluster has probably sent these
         core.uploads.clear();
         core.reservations.clear();
         core.files.archive.restore(core.cluster_uid);

@@ -3,14 +3,15 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use antfarm_model::{ContentDigest, GraphNo, LogIndex, Name, Schedule, WallTime};
+use antfarm_model::{ContentDigest, GraphNo, LogIndex, Name, Schedule, Span, WallTime};
 
 use super::{Answer, Step};
 use crate::command::{Event, GraphSource, Refusal, ScheduleCommand};
+use crate::levels::Rule;
 use crate::machine::State;
 use crate::state::{
     Advance, Pause, Queued, Reply, Run, RunKind, RunOutcome, RunRecord, ScheduleEvent, ScheduleRecord, SkipReason,
-    Trigger,
+    Streak, Trigger,
 };
 
 /// Maximum length of a failed run's cause in the history, in bytes.
@@ -20,8 +21,12 @@ impl Step<'_> {
     pub(super) fn schedule_command(&mut self, command: &ScheduleCommand) -> Answer {
         match command {
             #[expect(deprecated, reason = "released commands stay valid")]
-            ScheduleCommand::Put(_) | ScheduleCommand::Trigger { .. } => unreachable!("upgraded to its current form"),
-            ScheduleCommand::Define { definition, bundle } => self.put_schedule(definition, *bundle),
+            ScheduleCommand::Put(_) | ScheduleCommand::Define { .. } | ScheduleCommand::Trigger { .. } => {
+                unreachable!("upgraded to its current form")
+            }
+            ScheduleCommand::Apply { definition, bundle, expect_within } => {
+                self.put_schedule(definition, *bundle, *expect_within)
+            }
             ScheduleCommand::Delete(id) => self.delete_schedule(id),
             ScheduleCommand::Pause(id) => self.pause_schedule(id),
             ScheduleCommand::Resume(id) => self.resume_schedule(id),
@@ -34,18 +39,26 @@ impl Step<'_> {
         }
     }
 
-    fn put_schedule(&mut self, definition: &Arc<Schedule>, bundle: Option<ContentDigest>) -> Answer {
+    fn put_schedule(
+        &mut self,
+        definition: &Arc<Schedule>,
+        bundle: Option<ContentDigest>,
+        expect_within: Option<Span>,
+    ) -> Answer {
         self.check_bundle(bundle)?;
         let (id, version, now) = (&definition.id, self.state.applied().index, self.wall());
         let former_bundle = self.state.schedule(id).and_then(ScheduleRecord::bundle);
         let created = match self.state.schedule(id) {
-            Some(record) if record.definition == *definition && former_bundle == bundle => {
+            Some(record)
+                if record.definition == *definition
+                    && (former_bundle, record.expect_within) == (bundle, expect_within) =>
+            {
                 return Ok(Reply::SchedulePut { created: false, changed: false });
             }
             Some(_) => {
                 self.change_schedule(id, |record| {
                     record.redefine(Arc::clone(definition), now);
-                    (record.version, record.bundle) = (version, bundle);
+                    (record.version, record.bundle, record.expect_within) = (version, bundle, expect_within);
                 });
                 false
             }
@@ -53,7 +66,11 @@ impl Step<'_> {
                 return Err(Refusal::TooManySchedules(State::MAX_SCHEDULES));
             }
             None => {
-                let record = ScheduleRecord { bundle, ..ScheduleRecord::new(Arc::clone(definition), version, now) };
+                let record = ScheduleRecord {
+                    bundle,
+                    expect_within,
+                    ..ScheduleRecord::new(Arc::clone(definition), version, now)
+                };
                 self.state.index.schedules.insert(&record);
                 self.state.core.schedules.records.insert(id.clone(), Arc::new(record));
                 true
@@ -254,12 +271,16 @@ impl Step<'_> {
     }
 
     /// Changes a schedule and its index entries.
-    fn change_schedule<T>(&mut self, id: &Name, change: impl FnOnce(&mut ScheduleRecord) -> T) -> Option<T> {
+    pub(super) fn change_schedule<T>(&mut self, id: &Name, change: impl FnOnce(&mut ScheduleRecord) -> T) -> Option<T> {
         let State { core, index, .. } = &mut *self.state;
+        let stores_streak = core.follows(Rule::Notifications);
         let record = Arc::make_mut(core.schedules.records.get_mut(id)?);
         index.schedules.remove(record);
         record.digest.clear();
         let result = change(record);
+        if !stores_streak {
+            record.earlier = Streak::default();
+        }
         index.schedules.insert(record);
         Some(result)
     }

@@ -34,6 +34,8 @@ pub(super) struct Step<'a> {
     pub(super) metered_graphs: BTreeSet<GraphNo>,
     /// The graphs that [`Step::announce`] has emitted an event for.
     pub(super) announced: BTreeSet<GraphNo>,
+    /// The approvals that this entry has reached.
+    pub(super) asked: Vec<Instances>,
 }
 
 impl<'a> Step<'a> {
@@ -51,6 +53,7 @@ impl<'a> Step<'a> {
             metered_tools,
             metered_graphs,
             announced,
+            asked: Vec::new(),
         }
     }
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use antfarm_model::{ContentDigest, LogIndex, Name, Schedule, WallTime};
+use antfarm_model::{ContentDigest, LogIndex, Name, Schedule, Span, WallTime};
 use serde::{Deserialize, Serialize};
 
 use super::{Command, Refusal};
@@ -52,8 +52,8 @@ pub enum ScheduleCommand {
         /// The encoded graph, or why it could not be built.
         graph: Result<Arc<[u8]>, Arc<str>>,
     },
-    /// Creates a schedule or replaces its definition; the leader then computes its next run time. An identical
-    /// definition changes nothing. The reply is [`Reply::SchedulePut`](crate::Reply::SchedulePut).
+    /// Defines a schedule without `expect_within`.
+    #[deprecated(since = "0.3.0", note = "use `Apply`")]
     Define {
         /// The schedule.
         definition: Arc<Schedule>,
@@ -72,6 +72,16 @@ pub enum ScheduleCommand {
         /// while an earlier repeat of that time is queued or has its graph.
         repeats: Option<WallTime>,
     },
+    /// Creates a schedule or replaces its definition; the leader then computes its next run time. An identical
+    /// definition changes nothing. The reply is [`Reply::SchedulePut`](crate::Reply::SchedulePut).
+    Apply {
+        /// The schedule.
+        definition: Arc<Schedule>,
+        /// The stored bundle of its graphs, which is part of the definition. A bundle needs feature level 3.
+        bundle: Option<ContentDigest>,
+        /// The schedule is late if no run has succeeded for this long. A value needs feature level 4.
+        expect_within: Option<Span>,
+    },
 }
 
 #[expect(deprecated, reason = "released commands stay valid")]
@@ -79,7 +89,7 @@ impl ScheduleCommand {
     /// The id of the schedule that this command changes.
     pub fn id(&self) -> &Name {
         match self {
-            Self::Put(definition) | Self::Define { definition, .. } => &definition.id,
+            Self::Put(definition) | Self::Define { definition, .. } | Self::Apply { definition, .. } => &definition.id,
             Self::Delete(id)
             | Self::Pause(id)
             | Self::Resume(id)
@@ -103,7 +113,9 @@ impl ScheduleCommand {
         const TIME_BYTES: usize = 9;
         let variable = match self {
             Self::Put(schedule) => definition_bytes(schedule),
-            Self::Define { definition, bundle } => definition_bytes(definition) + size_of_val(bundle.as_slice()),
+            Self::Define { definition, bundle } | Self::Apply { definition, bundle, .. } => {
+                definition_bytes(definition) + size_of_val(bundle.as_slice())
+            }
             Self::TriggerRun { params, .. } => ScheduleRecord::params_bytes(params),
             Self::Backfill { times, .. } => times.len() * TIME_BYTES,
             Self::Advance(advance) => (advance.due.len() + 4 * advance.skipped.len()) * TIME_BYTES,
@@ -115,9 +127,9 @@ impl ScheduleCommand {
 }
 
 impl Command {
-    /// A [`ScheduleCommand::Define`].
+    /// A [`ScheduleCommand::Apply`] without `expect_within`.
     pub fn define_schedule(definition: Schedule, bundle: Option<ContentDigest>) -> Self {
-        Self::Schedule(ScheduleCommand::Define { definition: Arc::new(definition), bundle })
+        Self::Schedule(ScheduleCommand::Apply { definition: Arc::new(definition), bundle, expect_within: None })
     }
 
     /// The encoded graph that this command submits for a schedule.

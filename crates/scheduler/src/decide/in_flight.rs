@@ -140,6 +140,7 @@ impl InFlight {
                 | Command::Resume { .. }
                 | Command::Backup(_)
                 | Command::Archive(_)
+                | Command::Notify(_)
                 | Command::PauseGraph { .. }
                 | Command::ResumeGraph { .. }
                 | Command::RetryGraph(_)

@@ -1,11 +1,11 @@
-//! Queries about schedules.
+//! Queries about schedules and notifications.
 
 use std::sync::Arc;
 
 use antfarm_model::{GraphNo, Name, WallTime};
 
 use super::State;
-use crate::state::ScheduleRecord;
+use crate::state::{Outbox, ScheduleRecord};
 
 impl State {
     /// Maximum number of schedules in a cluster.
@@ -25,6 +25,12 @@ impl State {
     #[doc(hidden)]
     pub fn schedules_after(&self, id: &str) -> impl Iterator<Item = &ScheduleRecord> {
         self.core.schedules.records.values_from(move |other| other.as_str() <= id).map(Arc::as_ref)
+    }
+
+    /// The notices that wait for their receivers.
+    #[doc(hidden)]
+    pub fn outbox(&self) -> &Arc<Outbox> {
+        &self.core.outbox
     }
 
     /// The number of schedules.
@@ -55,6 +61,7 @@ impl State {
     }
 
     pub(crate) fn check_schedules(&self) {
+        assert!(self.core.outbox.is_sound(), "the outbox is bounded, and no receiver is ahead of it");
         for (id, record) in self.core.schedules.records.iter() {
             assert!(record.is_sound(), "schedule {id}: its next time follows its cursor, and its lists are bounded");
         }

@@ -26,6 +26,7 @@ pub(crate) fn of_core(core: &Core) -> usize {
     let limiters = core.tools.values().filter_map(|tool| tool.limiter.as_deref());
     let maps = core.access.bytes()
         + core.schedules.bytes()
+        + core.outbox.bytes()
         + core.requests.bytes()
         + core.files.bytes()
         + core.tombstones.bytes()

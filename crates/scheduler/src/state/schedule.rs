@@ -9,6 +9,7 @@
 //!
 //! Only the leader evaluates a schedule's timing (`decide/schedule_plan.rs`). Its commands carry the resulting times.
 
+mod health;
 mod history;
 mod record;
 
@@ -18,6 +19,7 @@ use std::sync::Arc;
 use antfarm_model::{Name, Schedule, Timing, WallTime};
 
 use crate::collections::{COUNTERS, SharedMap, allocated, of_map, of_text};
+pub use health::{Health, HealthStatus, Reported, Streak};
 pub use history::{Advance, Run, RunKind, RunOutcome, RunRecord, RunTotals, ScheduleEvent, SkipReason, Times};
 pub use record::ScheduleRecord;
 pub(crate) use record::{Next, Pause, Queued, Trigger};
@@ -33,7 +35,9 @@ impl Schedules {
         for (id, record) in self.records.clone().iter() {
             let pause = if record.is_paused() { record.pause } else { Pause::Restore };
             let mut record = ScheduleRecord { pause, ..ScheduleRecord::clone(record) };
+            let earlier = record.earlier;
             record.skip_queue(SkipReason::Restored);
+            record.earlier = earlier; // the restored cluster may be below the level that stores a change of it
             self.records.insert(id.clone(), Arc::new(record));
         }
     }

@@ -64,6 +64,7 @@ pub struct Shape {
     max_parallel: Option<u32>,
     on_cancel: OnCancel,
     params: Option<Arc<GivenParams>>,
+    document: Option<Arc<str>>,
     anchor: Anchor,
     root: Arc<Part>,
     children: Children,
@@ -337,6 +338,12 @@ impl Shape {
         &all[from..to]
     }
 
+    /// The text that was submitted, if the cluster has kept it.
+    #[doc(hidden)]
+    pub fn document(&self) -> Option<&Arc<str>> {
+        self.document.as_ref()
+    }
+
     /// The digest of the submitted nodes. `compute` is called once, and its result is cached.
     pub(crate) fn digest(&self, compute: impl FnOnce() -> [u8; 32]) -> &[u8; 32] {
         self.root.digest.of(compute)
@@ -349,6 +356,7 @@ impl Shape {
         let texts = params.flat_map(|(name, value)| value.iter().chain([name]));
         of_text(self.graph.id.as_str())
             + texts.map(|text| size_of::<String>() + of_text(text)).sum::<usize>()
+            + self.document.as_deref().map_or(0, of_text)
             + tool_names
             + of_shared::<Part>()
             + self.root.bytes()

@@ -141,8 +141,8 @@ fn encode_graph(
 ) -> Vec<u8> {
     let plain = GraphV1::borrowed(graph);
     let with_files = |plain| ((plain, controls, ConstraintsV2::freeze(constraints)), GraphFilesV3::of(graph));
-    if graph.needs_level_4() || !graph.params.is_empty() || !children.is_empty() {
-        let added = (&graph.params, <Vec<Option<Bytes>>>::freeze(children));
+    if graph.needs_level_4() || !graph.params.is_empty() || graph.document.is_some() || !children.is_empty() {
+        let added = (&graph.params, &graph.document, <Vec<Option<Bytes>>>::freeze(children));
         encode(Kind::Graph, 4, &(with_files(plain), GraphFlowV3::<NodeOptionsV4>::of(graph), added))
     } else if graph.bundle.is_some() || graph.uses_store() || graph.has_options() {
         encode(Kind::Graph, 3, &(with_files(plain), GraphFlowV3::<NodeOptionsV3>::of(graph)))
@@ -166,10 +166,10 @@ pub(crate) fn decode_revision(bytes: &[u8]) -> Result<(GraphDefinition, RevisedC
         2 => blob.decode().map(thaw_workflow),
         3 => decode_with_options::<NodeOptionsV3, ()>(&blob).map(|(graph, ())| graph),
         4 => {
-            let (graph, (params, added)) =
-                decode_with_options::<NodeOptionsV4, (GivenParams, Vec<Option<Bytes>>)>(&blob)?;
+            let (graph, (params, document, added)) =
+                decode_with_options::<NodeOptionsV4, (GivenParams, Option<Arc<str>>, Vec<Option<Bytes>>)>(&blob)?;
             children = added.thaw();
-            Ok(graph.map(|graph| GraphDefinition { params, ..graph }))
+            Ok(graph.map(|graph| GraphDefinition { params, document, ..graph }))
         }
         found => Err(CodecError::UnknownVersion { found, known: GraphFormat::LATEST.0 }),
     };

@@ -24,7 +24,7 @@ use crate::levels::Rule;
 use crate::machine::State;
 use crate::state::{
     AttemptId, ClusterUid, Core, Drill, DrillHistory, ForagerRecord, GraphRecord, GraphSummary, Instance, Limiter,
-    NodeProgress, Position, RequestsRecord, Restore, Settings, Tombstone, ToolRecord, Turns, Upload, of_core,
+    NodeProgress, Outbox, Position, RequestsRecord, Restore, Settings, Tombstone, ToolRecord, Turns, Upload, of_core,
 };
 use crate::storage::codec;
 pub(crate) use additions::{AccessRecord, LeaseRecord, SchedulesRecord};
@@ -108,6 +108,7 @@ pub(crate) enum Record {
     ClusterUid(ClusterUid),
     Drill(Drill),
     DrillHistory(Arc<DrillHistory>),
+    Outbox(Arc<Outbox>),
     /// A part of the schedules. These records follow those of the graphs.
     Schedules(SchedulesRecord),
     Access(AccessRecord),
@@ -226,6 +227,7 @@ fn leading_records(core: &Core) -> Records<'_> {
         Box::new(AccessRecord::all(core).map(Record::Access)),
         Box::new(FilesRecord::leading(core).map(Record::Files)),
         Box::new(ResourceRecord::all(core).map(Record::Resources)),
+        Box::new((core.outbox != Arc::default()).then(|| Record::Outbox(Arc::clone(&core.outbox))).into_iter()),
     ])
 }
 
@@ -333,6 +335,7 @@ fn take(core: &mut Core, partial: &mut Option<(GraphHead, GraphBody)>, record: R
         Record::ClusterUid(uid) => core.cluster_uid = Some(uid),
         Record::Drill(drill) => core.drill = Some(drill),
         Record::DrillHistory(history) => core.drill_history = history,
+        Record::Outbox(outbox) => core.outbox = Some(outbox).filter(|it| it.is_sound())?,
         Record::RemovedMembers(removed) => core.removed_members = removed,
         Record::Settings { settings, lease_horizon } => {
             (core.settings, core.lease_horizon) = (Some(settings), lease_horizon);

@@ -44,6 +44,7 @@ mod members;
 mod memory;
 mod memory_budget;
 mod not_before;
+mod notifications;
 mod outages;
 mod placement;
 mod pools;

@@ -15,6 +15,13 @@ class Blocker(TypedDict):
     node: NotRequired[str | None]
 
 
+class ScheduleHealth(TypedDict):
+    detail: NotRequired[str | None]
+    failures_in_a_row: int
+    last_success: NotRequired[str | None]
+    status: str
+
+
 class Run(TypedDict):
     count: int
     count_is_exact: bool
@@ -41,7 +48,9 @@ class Schedule(TypedDict):
     created_at: str
     cron: NotRequired[str | None]
     every: NotRequired[str | None]
+    expect_within: NotRequired[str]
     graph: NotRequired[dict[str, Any]]
+    health: NotRequired[ScheduleHealth]
     history: NotRequired[list[Run]]
     id: str
     last: NotRequired[Run | None]
@@ -224,6 +233,7 @@ class TroubleView(TypedDict):
     cause: NotRequired[str | None]
     forager: NotRequired[str | None]
     id: str
+    item: NotRequired[str]
     not_started: NotRequired[bool]
     reason: NotRequired[str | None]
     state: InstanceState
@@ -310,6 +320,7 @@ Node = TypedDict(
         "id": str,
         "index": NotRequired[int | None],
         "instances": NotRequired[Counts | None],
+        "item": NotRequired[str],
         "needs": NotRequired[list[str] | None],
         "needs_count": NotRequired[int | None],
         "node": str,
@@ -774,6 +785,7 @@ AlarmName = Literal[
     "forager_quarantined",
     "forager_disk_full",
     "too_many_keys",
+    "notify_failing",
 ]
 
 

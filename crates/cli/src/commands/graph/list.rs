@@ -28,8 +28,8 @@ pub(super) struct List {
     /// List archived graphs as ID@NUMBER, most recently archived first
     #[arg(long)]
     archived: bool,
-    /// List only archived graphs whose id contains this text
-    #[arg(long, value_name = "TEXT", requires = "archived")]
+    /// List only graphs whose id contains this text
+    #[arg(long, value_name = "TEXT")]
     search: Option<String>,
     /// Maximum number of graphs to list
     #[arg(long, value_name = "N", default_value_t = 1_000)]
@@ -41,6 +41,8 @@ impl List {
         let fetch = async |page: &Page| {
             let list = if self.archived {
                 client.list_archived_graphs(page, self.search.as_deref()).await?
+            } else if let Some(search) = &self.search {
+                client.search_graphs(page, search).await?
             } else {
                 client.list_graphs(page).await?
             };
@@ -66,6 +68,8 @@ impl List {
         console.result(&json!({"graphs": graphs}), || table.render())?;
         if graphs.is_empty() && self.archived {
             console.hint("no archived graph matches; graphs are archived after retention.finished");
+        } else if graphs.is_empty() && self.search.is_some() {
+            console.hint("no current graph matches; add --archived to search older ones");
         } else if graphs.is_empty() {
             let state = self.state.as_ref().map_or_else(String::new, |state| format!(" {state}"));
             console.hint(&format!("no{state} graphs; submit one with `antfarm submit FILE`"));

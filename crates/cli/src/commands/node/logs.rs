@@ -90,7 +90,7 @@ impl Logs {
                 hints::path(graph, node)
             )));
         };
-        let (mut log, incomplete) = read(client, &self.node, fence).await?;
+        let (mut log, incomplete) = read_log(client, graph, node, fence).await?;
         if console.json() {
             print_json(console, &self.node, fence, &log, incomplete)?;
         } else {
@@ -131,7 +131,12 @@ impl Logs {
 
 /// Reads an attempt's whole log in chunks, so that `--timeout` applies to each small request and a slow link does not
 /// fail. Also returns whether the log may be incomplete.
-async fn read(client: &Client, NodePath { graph, node }: &NodePath, fence: u64) -> anyhow::Result<(Vec<u8>, bool)> {
+pub(crate) async fn read_log(
+    client: &Client,
+    graph: &str,
+    node: &str,
+    fence: u64,
+) -> Result<(Vec<u8>, bool), ClientError> {
     let (mut log, mut offset, mut incomplete) = (Vec::new(), 0, false);
     for _ in 0..LogChunkView::MAX_PER_LOG {
         let chunk = match client.log_chunk(graph, node, fence, offset).await {
@@ -141,7 +146,7 @@ async fn read(client: &Client, NodePath { graph, node }: &NodePath, fence: u64) 
             chunk => chunk?,
         };
         if let Some(detail) = chunk.detail {
-            return Err(ClientError::Refused(Problem::new(ProblemType::NotFound, detail)).into());
+            return Err(ClientError::Refused(Problem::new(ProblemType::NotFound, detail)));
         }
         log.extend(chunk.marked_bytes());
         (offset, incomplete) = (chunk.next_offset, chunk.incomplete);

@@ -90,8 +90,11 @@ impl Apply {
 
 impl Checked {
     async fn send(&self, client: &Client) -> anyhow::Result<ScheduleChange> {
-        let (id, body, kind) =
-            (self.schedule.id.as_str(), schedule_file::body(&self.schedule, self.bundle.as_ref()), "application/json");
+        let (id, body, kind) = (
+            self.schedule.id.as_str(),
+            schedule_file::body(&self.schedule, self.source.expect_within(), self.bundle.as_ref()),
+            "application/json",
+        );
         let put = || client.put_schedule(id, body.clone(), kind, self.bundle.as_ref().map(|bundle| bundle.digest));
         let sent = match &self.bundle {
             None => put().await,

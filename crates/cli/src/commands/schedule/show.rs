@@ -1,6 +1,6 @@
 //! `antfarm schedule list` and `show`: schedules with their next times and recent runs.
 
-use antfarm_client::views::{RunView, Schedule};
+use antfarm_client::views::{RunView, Schedule, ScheduleHealth};
 use antfarm_client::{Client, Page};
 use clap::Args;
 use serde_json::json;
@@ -12,12 +12,12 @@ use crate::table::{self, Table};
 
 /// List schedules
 ///
-/// Shows each schedule's timing, its next time and the state of its last run.
+/// Shows each schedule's timing, its next time, the state of its last run and its health.
 #[derive(Debug, Args)]
 #[command(after_long_help = include_str!("../../help/schedule-list.txt"))]
 pub(super) struct List {
-    /// List only schedules in this state
-    #[arg(long, value_name = "STATE", value_parser = ["active", "paused"])]
+    /// List only schedules in this state; `unhealthy` means active, and failing or late
+    #[arg(long, value_name = "STATE", value_parser = ["active", "paused", "unhealthy"])]
     state: Option<String>,
 }
 
@@ -37,7 +37,18 @@ pub(super) struct Show {
 impl List {
     pub(super) async fn run(&self, client: &Client, console: &Console) -> anyhow::Result<()> {
         let schedules = all(client, self.state.clone()).await?;
-        let mut table = Table::new(&["schedule", "state", "timing", "timezone", "next", "running", "queued", "last"]);
+        let mut table = Table::new(&[
+            "schedule",
+            "state",
+            "timing",
+            "timezone",
+            "next",
+            "running",
+            "queued",
+            "last",
+            "health",
+            "last success",
+        ]);
         for schedule in &schedules {
             table.row([
                 schedule.id.clone(),
@@ -48,6 +59,8 @@ impl List {
                 schedule.running.to_string(),
                 schedule.queued.to_string(),
                 or_dash(schedule.last.as_ref().map(|run| &run.state)),
+                or_dash(schedule.health.as_ref().map(health)),
+                or_dash(schedule.health.as_ref().and_then(|health| health.last_success.as_ref())),
             ]);
         }
         console.result(&json!({"schedules": schedules}), || table.render())?;
@@ -91,6 +104,11 @@ fn summary(schedule: &Schedule) -> String {
         ("overlap", schedule.overlap.clone()),
         ("catch_up", schedule.catch_up.clone()),
     ];
+    fields.extend(schedule.expect_within.clone().map(|span| ("expect_within", span)));
+    if let Some(ScheduleHealth { status, detail, last_success, .. }) = &schedule.health {
+        fields.push(("health", detail.as_ref().map_or_else(|| status.clone(), |detail| format!("{status}: {detail}"))));
+        fields.extend(last_success.clone().map(|at| ("last success", at)));
+    }
     if let Some(params) = params.as_ref().filter(|params| !params.is_empty()) {
         let params = params.iter().map(|(name, value)| format!("{name}={}", table::shortened(value, 60)));
         fields.push(("params", params.collect::<Vec<_>>().join("\n")));
@@ -136,6 +154,10 @@ fn reason(run: &RunView) -> String {
     let Some(until) = &run.until else { return reason.to_owned() };
     let at_least = if run.count_is_exact { "" } else { "at least " };
     format!("{reason} ({at_least}{}, through {until})", words::count(run.count, "run"))
+}
+
+fn health(ScheduleHealth { status, failures_in_a_row, .. }: &ScheduleHealth) -> String {
+    if *failures_in_a_row > 1 { format!("{status} ({failures_in_a_row} failures)") } else { status.clone() }
 }
 
 fn state(schedule: &Schedule) -> String {

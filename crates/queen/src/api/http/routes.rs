@@ -129,6 +129,8 @@ fn handler(operation: Operation, ends: &tunnel::Ends) -> (Handler, Option<Leader
         Operation::StartRun => (Handler::new(retry::start_run), route(LeaderCheck::Current, BodyLimit::Graph)),
         Operation::ListArchivedGraphs => (Handler::new(archive::graphs), current),
         Operation::ListTokenChanges => (Handler::new(archive::changes), current),
+        Operation::ShowDocument => (Handler::new(graphs::document), current),
+        Operation::TestNotifications => (Handler::new(crate::api::resources::notifications::test), current),
         Operation::ShowDurations => (Handler::new(durations::show), current),
         Operation::ShowStructure => (Handler::new(structure::show), current),
         Operation::ShowProgress => (Handler::new(structure::progress), current),

@@ -19,7 +19,7 @@ pub(crate) mod upload;
 use std::time::Duration;
 
 use antfarm_api::requests::{GraphFilter, GraphQuery, NoQuery, Order, Page};
-use antfarm_api::views::{Graph, GraphFlowView, GraphList};
+use antfarm_api::views::{Graph, GraphDocument, GraphFlowView, GraphList};
 use antfarm_api::{GraphState, view};
 use antfarm_model::{GraphNo, Span};
 use antfarm_scheduler::{Command, Drill, GraphRecord, Instance};
@@ -122,6 +122,12 @@ pub(crate) async fn show(
         view
     };
     Ok(Indexed { at, view: api.build_view(snapshot, build).await })
+}
+
+pub(crate) async fn document(api: Api, Path(id): Path<String>, _: NoQuery) -> Result<Json<GraphDocument>, Problem> {
+    let graph = api.find_graph(&id).await?.graph;
+    let document = graph.shape().document().map(ToString::to_string);
+    Ok(Json(view!(GraphDocument { document, revision: graph.revision() })))
 }
 
 pub(crate) async fn pause(api: Api, Path(id): Path<String>, _: NoQuery) -> Result<Indexed<Graph>, Problem> {

@@ -11,7 +11,6 @@ pub(crate) mod pending;
 pub(crate) mod results;
 mod transfers;
 mod usage;
-pub(crate) mod wording;
 mod workers;
 
 use antfarm_api::requests::{NoQuery, Page, ParentQuery};

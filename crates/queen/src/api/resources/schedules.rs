@@ -10,8 +10,10 @@ use antfarm_api::requests::{BundleQuery, NoQuery, Page};
 use antfarm_api::views::{self, ScheduleChange, ScheduleList, WarningView};
 use antfarm_api::{ScheduleFilter, view};
 use antfarm_model::document::{self, Format, ReadOptions, ScheduleFile};
-use antfarm_model::{ContentDigest, Fault, FeatureLevel, Limits, Name, Schedule, ScheduledTime, Timing, WallTime};
-use antfarm_scheduler::{Command, Refusal, Reply, ScheduleCommand, ScheduleRecord};
+use antfarm_model::{
+    ContentDigest, Fault, FeatureLevel, Limits, Name, Schedule, ScheduledTime, Span, Timing, WallTime,
+};
+use antfarm_scheduler::{Command, HealthStatus, Refusal, Reply, ScheduleCommand, ScheduleRecord};
 use axum::Json;
 use axum::extract::Path;
 use axum::http::{HeaderMap, StatusCode, header};
@@ -34,15 +36,16 @@ use crate::leader::schedules::build_graph;
 /// Lists schedules by id. The `after` cursor is a schedule id.
 pub(crate) async fn list(api: Api, Params(page): Params<Page>) -> Result<Json<ScheduleList>, Problem> {
     let limit = page_limit(&page)?;
-    let paused = state_filter(&page, ScheduleFilter::ALL)?.map(|filter| filter == ScheduleFilter::Paused);
+    let (filter, now) = (state_filter(&page, ScheduleFilter::ALL)?, api.wall_time());
+    let is_wanted = |record: &&ScheduleRecord| {
+        filter.is_none_or(|filter| record.is_paused() == (filter == ScheduleFilter::Paused))
+            && (filter != Some(ScheduleFilter::Unhealthy) || record.health(now).status != HealthStatus::Ok)
+    };
     let (shown, has_more) = api.shared.replica.read(|state| {
-        let mut records = state
-            .schedules_after(page.after.as_deref().unwrap_or_default())
-            .filter(|record| paused.is_none_or(|paused| record.is_paused() == paused));
+        let mut records = state.schedules_after(page.after.as_deref().unwrap_or_default()).filter(is_wanted);
         let shown: Vec<Snapshot> = records.by_ref().take(limit).map(|record| Snapshot::new(state, record)).collect();
         (shown, records.next().is_some())
     });
-    let now = api.wall_time();
     let views = move || shown.iter().map(|schedule| schedule.view(now)).collect::<Vec<_>>();
     let schedules = api.shared.env.blocking(views).await;
     let next = schedules.last().filter(|_| has_more).map(|last| last.id.clone());
@@ -70,7 +73,7 @@ pub(crate) async fn put(
     let (may_expand, _room) = (document::may_expand(&body), api.reserve_for_document(&body).await?);
     let read = move || read(&body, &options, &limits, &tools, now);
     let read = if may_expand { api.run_with_parse_permit(read).await? } else { api.shared.env.blocking(read).await };
-    let Checked { schedule, mut warnings, producer, datasets, newest_feature, requests, approvers } =
+    let Checked { schedule, expect_within, mut warnings, producer, datasets, newest_feature, requests, approvers } =
         read.map_err(Problem::invalid)?;
     if let Some((level, feature)) = newest_feature {
         api.require_level(level, &feature).await?;
@@ -79,7 +82,9 @@ pub(crate) async fn put(
     warnings.extend(api.approver_warnings(&approvers));
     warnings.extend(api.shared.replica.read(|state| requests.warnings(state)));
 
-    let is_same = |old: &ScheduleRecord| **old.definition() == schedule && old.bundle() == bundle;
+    let is_same = |old: &ScheduleRecord| {
+        **old.definition() == schedule && (old.bundle(), old.expect_within()) == (bundle, expect_within)
+    };
     let is_stored = api.shared.replica.read(|state| state.schedule(&id).is_some_and(is_same));
     if bundle.is_some() || producer.is_some() {
         api.require_files_level().await?;
@@ -91,7 +96,7 @@ pub(crate) async fn put(
         api.require_store(producer)?;
     }
     api.require_listed(bundle, datasets)?;
-    let command = ScheduleCommand::Define { definition: Arc::new(schedule), bundle };
+    let command = ScheduleCommand::Apply { definition: Arc::new(schedule), bundle, expect_within };
     let bytes = command.size() as u64;
     let _reservation = match api.shared.capacity.admit(Demand { state_bytes: bytes, log_bytes: bytes }).await {
         Err(shortage) if !is_stored => {
@@ -151,6 +156,7 @@ fn schedule_id(text: &str) -> Result<Name, Problem> {
 /// A validated schedule, ready to propose.
 struct Checked {
     schedule: Schedule,
+    expect_within: Option<Span>,
     /// Warnings about the schedule's graph, with paths relative to the graph.
     warnings: Vec<Fault>,
     requests: Requests,
@@ -193,18 +199,22 @@ fn read(
     let time = next_time(&schedule.timing, &schedule.timezone).unwrap_or(ScheduledTime::utc(now));
     let invalid = |message| vec![Fault { path: "graph".to_owned(), position: None, message }];
     build_graph(&schedule, options.bundle, time, limits).map_err(invalid)?;
-    let command = ScheduleCommand::Define { definition: Arc::new(schedule.clone()), bundle: options.bundle };
+    let expect_within = file.expect_within();
+    let command =
+        ScheduleCommand::Apply { definition: Arc::new(schedule.clone()), bundle: options.bundle, expect_within };
     let (bytes, most) = (command.size(), limits.entry_bytes as usize / 2);
     if bytes > most {
         return Err(invalid(format!("the schedule takes {bytes} bytes, more than {most}, half of limits.entry_bytes")));
     }
     let spelling = antfarm_calendar::basic_spelling(&schedule.timing)
         .map(|basic| (FeatureLevel::V3, format!("this spelling of the cron expression (write {basic:?} instead)")));
-    let field = schedule.newest_field(limits).map(|(level, field)| (level, format!("`{field}` in a schedule")));
+    let field = expect_within.map(|_| (FeatureLevel::V4, "expect_within")).or_else(|| schedule.newest_field(limits));
+    let field = field.map(|(level, field)| (level, format!("`{field}` in a schedule")));
     let newest_feature = field.into_iter().chain(spelling).max_by_key(|(level, _)| *level);
     let warnings = [file.graph_warnings(), graph.warnings(time.at)].concat();
     Ok(Checked {
         schedule,
+        expect_within,
         warnings,
         producer: first_producer(&graph),
         datasets: graph

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use antfarm_model::{ContentDigest, GraphNo, LogIndex, Name, Overlap, Schedule, Span, WallTime};
 use antfarm_planted::{Bug, planted};
 
+use super::health::{Reported, Streak};
 use super::history::{Advance, Run, RunKind, RunOutcome, RunRecord, RunTotals, SkipReason};
 use crate::collections::Memo;
 
@@ -35,6 +36,10 @@ pub struct ScheduleRecord {
     /// Sorted intervals `(after, last]` in which every scheduled time has had a graph. They outlive the graphs and
     /// their ids, so that a backfill does not repeat those times.
     pub(crate) covered: Vec<(WallTime, WallTime)>,
+    pub(crate) expect_within: Option<Span>,
+    /// How the runs ended that have left the history. It stays empty below feature level 4.
+    pub(crate) earlier: Streak,
+    pub(crate) reported: Reported,
     pub(crate) digest: Memo<[u8; 32]>,
 }
 
@@ -239,6 +244,9 @@ impl ScheduleRecord {
             totals: RunTotals::default(),
             triggers: VecDeque::new(),
             covered: Vec::new(),
+            expect_within: None,
+            earlier: Streak::default(),
+            reported: Reported::default(),
             digest: Memo::default(),
         }
     }
@@ -372,7 +380,8 @@ impl ScheduleRecord {
             append(&mut self.history, record.clone());
             append(&mut merged, record);
         }
-        self.history.drain(..self.history.len().saturating_sub(Self::MAX_HISTORY));
+        let dropped = self.history.drain(..self.history.len().saturating_sub(Self::MAX_HISTORY));
+        self.earlier = dropped.fold(self.earlier, |streak, entry| streak.then(&entry));
         merged.into()
     }
 }

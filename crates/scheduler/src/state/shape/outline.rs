@@ -20,7 +20,8 @@ impl Outline {
     /// Compiles a validated graph. O(n log n) in nodes and dependencies.
     pub(crate) fn new(graph: GraphDefinition) -> Self {
         let mut builder = Builder::new(&graph, 0, 0);
-        let GraphDefinition { id, on_failure, on_deadline, on_cancel, max_parallel, params, nodes, .. } = graph;
+        let GraphDefinition { id, on_failure, on_deadline, on_cancel, max_parallel, params, document, nodes, .. } =
+            graph;
         for node in nodes {
             builder.add(&node);
         }
@@ -34,6 +35,7 @@ impl Outline {
             max_parallel,
             on_cancel,
             params: (!params.is_empty()).then(|| Arc::new(params)),
+            document,
             anchor: Anchor::default(),
             root: Arc::new(root),
             children: Children::default(),

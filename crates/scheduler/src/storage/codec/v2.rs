@@ -223,6 +223,7 @@ macro_rules! other_records {
             | Record::Requests(_)
             | Record::Files(_)
             | Record::DrillHistory(_)
+            | Record::Outbox(_)
             | Record::Resources(_)
     };
 }

@@ -39,6 +39,7 @@ macro_rules! commands_after_v2 {
             | Command::Backup(_)
             | Command::Archive(_)
             | Command::Retry(_)
+            | Command::Notify(_)
     };
 }
 pub(super) use commands_after_v2;
@@ -90,7 +91,7 @@ impl Frozen<Command> for CommandV3 {
                 | BackupCommand::Forget { before: _ },
             )
             | Command::SubmitBatch(_) => true,
-            Command::Retry(_) => false,
+            Command::Retry(_) | Command::Notify(_) => false,
             Command::Cancel { graph: _, cleanup } => cleanup.is_some(),
             Command::Resume { graph: _, deadlines } => deadlines.as_ref().is_some_and(restore::PassedDeadlinesV3::fits),
             Command::Archive(command) => files::ArchiveCommandV3::fits(command),
@@ -106,6 +107,7 @@ impl Frozen<Command> for CommandV3 {
                 attempts,
                 outcome: AttemptOutcome::SucceededWithOutputs { result: _, masked: _, outputs },
             } => AttemptsV1::fits(attempts) && files::OutputsV3::fits(outputs),
+            #[expect(deprecated, reason = "released commands stay valid")]
             Command::Schedule(ScheduleCommand::Define { definition, bundle: _ }) => ScheduleV2::fits(definition),
             Command::Drill(DrillCommand::Finish { id: _, outcome, results }) => {
                 DrillOutcomeV2::fits(outcome) && results.iter().all(drill::DrillResultV3::fits)
@@ -180,6 +182,7 @@ impl Frozen<Command> for CommandV3 {
                     outputs,
                 }
             }
+            #[expect(deprecated, reason = "released commands stay valid")]
             Command::Schedule(ScheduleCommand::Define { definition, bundle }) => {
                 Self::DefineSchedule { definition: Frozen::freeze(definition), bundle: Frozen::freeze(bundle) }
             }
@@ -222,6 +225,7 @@ impl Frozen<Command> for CommandV3 {
                 attempts: attempts.thaw(),
                 outcome: AttemptOutcome::SucceededWithOutputs { result, masked, outputs: outputs.thaw() },
             },
+            #[expect(deprecated, reason = "released commands stay valid")]
             Self::DefineSchedule { definition, bundle } => {
                 Command::Schedule(ScheduleCommand::Define { definition: definition.thaw(), bundle: bundle.thaw() })
             }
@@ -285,6 +289,7 @@ impl Frozen<Record> for RecordV3 {
             | Record::Drill(_)
             | Record::Access(_)
             | Record::Limiter(..)
+            | Record::Outbox(_)
             | Record::RemovedGraph { .. }
             | Record::Schedules(SchedulesRecord::Owner { .. })
             | Record::Workflow(
@@ -293,6 +298,7 @@ impl Frozen<Record> for RecordV3 {
                 | WorkflowRecord::MaxParallel(_)
                 | WorkflowRecord::Repeat { .. }
                 | WorkflowRecord::Params(_)
+                | WorkflowRecord::Document(_)
                 | WorkflowRecord::Revision(_)
                 | WorkflowRecord::Requires(_),
             ) => false,

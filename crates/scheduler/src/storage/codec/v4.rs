@@ -4,14 +4,18 @@ mod dataset;
 mod forager;
 mod instance;
 mod node;
+mod outbox;
 mod retention;
 mod revision;
 mod schedule;
+
+use std::sync::Arc;
 
 use antfarm_model::{GivenParams, Name, SecretNames};
 
 use super::frozen::{Frozen, frozen, stored_enum};
 use super::v1::values::{AttemptIdV1, InstanceIdV1};
+use super::v2::schedule::ScheduleV2;
 use super::v3::CommandV3;
 use crate::command::{Command, Entry, FlowCommand, LeaseCommand, ResourceCommand, ScheduleCommand};
 use crate::storage::snapshot::{FilesRecord, FlowRecord, Record, SchedulesRecord, WorkflowRecord};
@@ -20,6 +24,7 @@ use forager::ForagerRecordV4;
 pub(super) use instance::InstanceV4;
 use instance::ObservedV4;
 pub(super) use node::NodeOptionsV4;
+use outbox::{NotifyCommandV4, OutboxV4};
 use retention::{ArchiveCommandV4, ArchiveRootV4};
 use revision::{RetryCommandV4, RevisionV4};
 use schedule::{ParamsV4, ScheduleRecordV4};
@@ -36,6 +41,8 @@ stored_enum! {
         Archive(Box<ArchiveCommandV4>),
         TriggerRun { id: Name, request: u64, params: ParamsV4, repeats: Option<u64> },
         Files(Box<FilesCommandV4>),
+        Notify(Box<NotifyCommandV4>),
+        ApplySchedule { definition: Box<ScheduleV2>, bundle: Option<[u8; 32]>, expect_within: Option<u64> },
     }
 }
 
@@ -47,7 +54,8 @@ impl Frozen<Command> for CommandV4 {
             || matches!(command, Command::Resources(it) if ResourceCommandV4::fits(it))
             || matches!(command, Command::Files(it) if FilesCommandV4::fits(it))
             || matches!(command, Command::Archive(it) if ArchiveCommandV4::fits(it))
-            || matches!(command, Command::Schedule(ScheduleCommand::TriggerRun { .. }))
+            || matches!(command, Command::Schedule(ScheduleCommand::TriggerRun { .. } | ScheduleCommand::Apply { .. }))
+            || matches!(command, Command::Notify(_))
     }
 
     fn freeze(command: &Command) -> Self {
@@ -85,12 +93,28 @@ impl Frozen<Command> for CommandV4 {
                 repeats: Frozen::freeze(repeats),
             };
         }
+        if let Command::Schedule(ScheduleCommand::Apply { definition, bundle, expect_within }) = command {
+            return Self::ApplySchedule {
+                definition: Frozen::freeze(definition),
+                bundle: Frozen::freeze(bundle),
+                expect_within: Frozen::freeze(expect_within),
+            };
+        }
+        if let Command::Notify(notify) = command {
+            return Self::Notify(Frozen::freeze(notify));
+        }
         Self::V3(CommandV3::freeze(command))
     }
 
     fn thaw(self) -> Command {
         match self {
             Self::V3(older) => older.thaw(),
+            Self::Notify(notify) => Command::Notify(notify.thaw()),
+            Self::ApplySchedule { definition, bundle, expect_within } => Command::Schedule(ScheduleCommand::Apply {
+                definition: definition.thaw(),
+                bundle: bundle.thaw(),
+                expect_within: expect_within.thaw(),
+            }),
             Self::Files(files) => Command::Files(files.thaw()),
             Self::Retry(retry) => Command::Retry(retry.thaw()),
             Self::Archive(archive) => Command::Archive(archive.thaw()),
@@ -138,6 +162,8 @@ stored_enum! {
         Schedule(Box<ScheduleRecordV4>),
         Dataset { digest: [u8; 32], record: DatasetV4 },
         Bundle { digest: [u8; 32], kept_until: u64, datasets: Vec<[u8; 32]> },
+        Document(Arc<str>),
+        Outbox(Box<OutboxV4>),
     }
 }
 
@@ -147,8 +173,12 @@ impl Frozen<Record> for RecordV4 {
         match record {
             Record::Forager(forager) => ForagerRecordV4::fits(forager),
             Record::Workflow(
-                WorkflowRecord::Repeat { .. } | WorkflowRecord::Params(_) | WorkflowRecord::Revision(_),
+                WorkflowRecord::Repeat { .. }
+                | WorkflowRecord::Params(_)
+                | WorkflowRecord::Document(_)
+                | WorkflowRecord::Revision(_),
             )
+            | Record::Outbox(_)
             | Record::Files(FilesRecord::Dataset { .. } | FilesRecord::Bundle { .. }) => true,
             Record::Workflow(WorkflowRecord::Flow(FlowRecord::Options(nodes))) => {
                 nodes.iter().all(|(_, options)| NodeOptionsV4::fits(options))
@@ -174,6 +204,8 @@ impl Frozen<Record> for RecordV4 {
                 Self::Expanded { node: node.0, instances: Frozen::freeze(instances) }
             }
             Record::Workflow(WorkflowRecord::Params(params)) => Self::Params(params.clone()),
+            Record::Workflow(WorkflowRecord::Document(text)) => Self::Document(Arc::clone(text)),
+            Record::Outbox(outbox) => Self::Outbox(Frozen::freeze(outbox)),
             Record::Workflow(WorkflowRecord::Revision(revision)) => Self::Revision(Frozen::freeze(revision)),
             Record::Files(FilesRecord::Archive(root)) => Self::Archive(Frozen::freeze(root)),
             Record::Schedules(SchedulesRecord::Schedule(record)) => Self::Schedule(Frozen::freeze(record)),
@@ -192,6 +224,8 @@ impl Frozen<Record> for RecordV4 {
             Self::Forager(forager) => Record::Forager(forager.thaw()),
             Self::Repeat { node, count } => Record::Workflow(WorkflowRecord::Repeat { node: node.thaw(), count }),
             Self::Params(params) => Record::Workflow(WorkflowRecord::Params(params)),
+            Self::Document(text) => Record::Workflow(WorkflowRecord::Document(text)),
+            Self::Outbox(outbox) => Record::Outbox(outbox.thaw()),
             Self::Revision(revision) => Record::Workflow(WorkflowRecord::Revision(revision.thaw())),
             Self::Archive(root) => Record::Files(FilesRecord::Archive(root.thaw())),
             Self::Schedule(record) => Record::Schedules(SchedulesRecord::Schedule(record.thaw())),

@@ -58,6 +58,8 @@ pub(crate) enum WorkflowRecord {
     Files(Vec<(NodeNo, Arc<NodeFiles>)>),
     Flow(FlowRecord),
     Params(GivenParams),
+    /// The submitted text.
+    Document(Arc<str>),
     Revision(Arc<Revision>),
     /// `count` more copies of the last instance of the graph, or of its expanded `node`.
     Repeat {
@@ -129,6 +131,7 @@ pub(super) fn node_records(shape: &Shape) -> impl Iterator<Item = Record> + Send
         .chain(shape.bundle().map(WorkflowRecord::Bundle))
         .chain(files)
         .chain(shape.params().map(|params| WorkflowRecord::Params(GivenParams::clone(params))))
+        .chain(shape.document().cloned().map(WorkflowRecord::Document))
         .chain(FlowRecord::of_shape(shape).map(WorkflowRecord::Flow));
     pieces(shape.nodes().take(shape.submitted_count()).map(|(_, spec)| spec.to_node()), size_of_node)
         .map(Record::Nodes)
@@ -196,6 +199,7 @@ pub(super) struct GraphBody {
     files: Vec<(NodeNo, Arc<NodeFiles>)>,
     flow: Vec<FlowRecord>,
     params: GivenParams,
+    document: Option<Arc<str>>,
     revisions: Vec<Arc<Revision>>,
 }
 
@@ -220,6 +224,7 @@ impl GraphBody {
             }
             WorkflowRecord::Bundle(digest) => self.bundle = Some(digest),
             WorkflowRecord::Params(params) => self.params = params,
+            WorkflowRecord::Document(document) => self.document = Some(document),
             WorkflowRecord::Revision(revision) => self.revisions.push(revision),
             WorkflowRecord::Files(files) => self.files.extend(files),
             WorkflowRecord::Flow(record) => self.flow.push(record),
@@ -239,6 +244,7 @@ impl GraphBody {
             on_deadline,
             bundle: self.bundle,
             params: self.params,
+            document: self.document,
             ..GraphDefinition::new(id, nodes)
         };
         let mut graph = graph.with(controls, constraints).ok()?;

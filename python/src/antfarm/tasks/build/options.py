@@ -11,7 +11,7 @@ from ..errors import GraphError
 
 # Text such as "5m", a timedelta, or seconds.
 Duration = str | timedelta | float
-TIMES = ("timeout", "backoff", "initial", "max", "deadline", "not_before", "every")
+TIMES = ("timeout", "backoff", "initial", "max", "deadline", "not_before", "every", "expect_within")
 PARAM_TYPES = {str: "string", bool: "boolean", int: "number", float: "number", list: "list", dict: "map", Path: "map"}
 
 
@@ -82,6 +82,7 @@ class GraphOptions(Policies, total=False):
 
     max_parallel: int
     on_cancel: Literal["stop", "cleanup"]
+    deadline: Duration | datetime
 
 
 class ResumeOptions(TypedDict, total=False):
@@ -100,6 +101,7 @@ class ScheduleOptions(TypedDict, total=False):
     timezone: str
     overlap: Literal["skip", "queue", "allow"]
     catch_up: Literal["latest", "all", "none"]
+    expect_within: Duration
 
 
 def read(options: Mapping[str, Any], allowed: type) -> dict[str, Any]:

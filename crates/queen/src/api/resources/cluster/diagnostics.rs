@@ -12,7 +12,7 @@ const MAX_EVENTS: usize = 5_000;
 
 pub(crate) async fn show(api: Api, _: NoQuery) -> Json<Diagnostics> {
     // Every other credential is in a file, of which the configuration has only the path.
-    let mut options = QueenOptions::clone(&api.shared.options);
+    let mut options = QueenOptions::clone(&api.shared.options).without_webhooks();
     options.bootstrap_token_sha256 = options.bootstrap_token_sha256.map(|_| "***".to_owned());
     let config = &api.shared.config;
     let configuration = if options.adaptive_timeouts {

@@ -66,6 +66,7 @@ pub(crate) fn read(body: &[u8], reader: &Reader<'_>, options: &ReadOptions) -> R
     let (mut graphs, mut ids, mut bytes, mut instances) = (Vec::with_capacity(documents.len()), BTreeSet::new(), 0, 0);
     for (index, document) in documents.into_iter().enumerate() {
         let invalid = |errors: Vec<Fault>| Problem::invalid(errors.into_iter().map(|it| within(index, it)).collect());
+        let reader = Reader { keeps_document: false, ..*reader };
         let graph = reader.read(document.get().as_bytes(), options).map_err(invalid)?;
         if let Some(id) = ids.replace(graph.id.clone()) {
             let message = format!("an earlier graph of this batch also has the id {id}");

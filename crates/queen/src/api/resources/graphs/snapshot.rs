@@ -14,14 +14,17 @@ use antfarm_scheduler::{Ending, FailureKind, GraphRecord, Instance, InstanceId, 
 use crate::api::Api;
 use crate::api::http::problem::Problem;
 use crate::api::resources::archive::lookup::{Loaded, split_reference};
-use crate::api::resources::nodes::wording::for_display;
 use crate::convert::{ToApi, graph_view, label_map};
+use crate::wording::for_display;
 
 /// Views of graphs with more instances than this are built on a blocking thread.
 const MAX_INLINE: u32 = 20_000;
 
 /// Maximum number of dependencies listed for a node.
 const MAX_DEPENDENCIES: usize = 100;
+
+/// The length to which a `for_each` item is cut.
+const MAX_ITEM_CHARS: usize = 100;
 
 /// Maximum number of instances in each list of a graph's view.
 pub(super) const MAX_LISTED: usize = 5;
@@ -204,6 +207,14 @@ impl GraphSnapshot {
         }
     }
 
+    /// The start of the `for_each` item of an instance, or else of its nearest parent.
+    fn item(&self, NodeRef { node, index }: NodeRef) -> Option<String> {
+        let parents = self.graph.shape().owners(node).map(antfarm_scheduler::Child::parent);
+        let mut instances = index.map(|index| (node, index)).into_iter().chain(parents);
+        let item = instances.find_map(|(node, index)| self.graph.array_len(node).and(self.graph.item(node, index)))?;
+        Some(item.chars().take(MAX_ITEM_CHARS).collect())
+    }
+
     /// The name of a forager, or its number if it has been removed from the registry.
     pub(crate) fn forager(&self, number: ForagerNo) -> String {
         if number == antfarm_scheduler::Activation::UNKNOWN_FORAGER {
@@ -225,6 +236,7 @@ impl GraphSnapshot {
             id: self.name(node_ref),
             node: spec.id.to_string(),
             index: self.graph.array_len(node_ref.node).and(node_ref.index),
+            item: self.item(node_ref),
             tool: spec.tool.to_string(),
             class: tool.class.to_api().into(),
             effects: tool.effects.to_api().into(),
@@ -370,6 +382,7 @@ impl GraphSnapshot {
         let last = instance.closed.last().filter(|_| instance.attempts > 0 && instance.state != InstanceState::Expired);
         view!(Trouble {
             id: self.name(node_ref),
+            item: self.item(node_ref),
             state: instance.state.to_api().into(),
             reason,
             cause,

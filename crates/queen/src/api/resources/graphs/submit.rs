@@ -28,6 +28,9 @@ use crate::capacity::watermarks::{Demand, format_size};
 /// and too short to count as a watcher.
 const MAX_WAIT: Duration = Duration::from_millis(200);
 
+/// The size of the largest document that a graph keeps as text.
+const MAX_KEPT_DOCUMENT_BYTES: usize = 64 << 10;
+
 /// Submits a graph. Returns 201 if it is new, and 200 for an identical resubmission.
 pub(crate) async fn submit(
     api: Api,
@@ -151,6 +154,7 @@ impl Api {
                     known: &known,
                     now,
                     records_params,
+                    keeps_document: records_params,
                     was_removed: &|graph| was_removed(&replica, graph),
                 },
             )
@@ -215,24 +219,36 @@ pub(crate) struct Reader<'a> {
     pub(crate) now: WallTime,
     /// Whether the feature level lets a graph keep the values of its parameters.
     pub(crate) records_params: bool,
+    /// Whether a graph may keep its text.
+    pub(crate) keeps_document: bool,
     pub(crate) was_removed: &'a dyn Fn(&GraphDefinition) -> bool,
 }
 
 impl Reader<'_> {
     #[cfg(test)]
     pub(crate) fn knowing(known: &[String]) -> Reader<'_> {
-        Reader { limits: Limits::default(), known, now: WallTime(0), records_params: true, was_removed: &|_| false }
+        Reader {
+            limits: Limits::default(),
+            known,
+            now: WallTime(0),
+            records_params: true,
+            keeps_document: true,
+            was_removed: &|_| false,
+        }
     }
 
     /// Parses and validates a graph. On failure, returns all errors, including unknown tools.
     pub(crate) fn read(&self, body: &[u8], options: &ReadOptions) -> Result<ParsedGraph, Vec<Fault>> {
-        let Self { ref limits, known, now, records_params, was_removed } = *self;
+        let Self { ref limits, known, now, records_params, keeps_document, was_removed } = *self;
         let parsed = document::read_graph_with_warnings(body, limits, options);
         let tree =
             || if options.format == Format::Ndjson { None } else { document::expand(body, limits, options).ok() };
         match parsed {
             Ok((mut graph, about_text)) if uses_only(&graph, known) || was_removed(&graph) => {
                 graph.params.retain(|_, _| records_params);
+                graph.document = kept_document(body, &graph)
+                    .filter(|_| keeps_document && options.format != Format::Ndjson)
+                    .map(Into::into);
                 let bytes = GraphSource::encode_graph(&graph);
                 let demand = Demand::of_graph(&graph, bytes.len());
                 Ok(ParsedGraph {
@@ -258,6 +274,12 @@ impl Reader<'_> {
             }
         }
     }
+}
+
+/// A graph that only calls tools is usually generated, often in large numbers, so its text is not worth the memory.
+fn kept_document<'b>(body: &'b [u8], graph: &GraphDefinition) -> Option<&'b str> {
+    let is_written = || !graph.params.is_empty() || graph.nodes.iter().any(antfarm_model::NodeDefinition::runs_shell);
+    (body.len() <= MAX_KEPT_DOCUMENT_BYTES && is_written()).then(|| std::str::from_utf8(body).ok())?
 }
 
 fn uses_only(graph: &GraphDefinition, known: &[String]) -> bool {

@@ -9,12 +9,12 @@ use axum::Json;
 use axum::extract::Path;
 
 use super::manner::manner;
-use super::wording::for_display;
 use crate::api::Api;
 use crate::api::http::problem::Problem;
 use crate::api::resources::graphs::retry_plan::revision_view;
 use crate::api::resources::graphs::snapshot::{GraphSnapshot, NodeRef};
 use crate::convert::ToApi;
+use crate::wording::for_display;
 
 /// Lists the retained attempts of one instance, oldest first.
 pub(crate) async fn list(

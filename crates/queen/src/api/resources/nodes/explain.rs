@@ -9,12 +9,12 @@ use antfarm_scheduler::{
 use axum::Json;
 use axum::extract::Path;
 
-use super::wording::for_display;
 use crate::api::Api;
 use crate::api::http::problem::Problem;
 use crate::api::resources::graphs::snapshot::{GraphSnapshot, NodeRef};
 use crate::capacity::watermarks::format_size;
 use crate::convert::ToApi;
+use crate::wording::for_display;
 
 const NO_FORAGERS: &str = "If foragers are running, read their logs: they refuse the queens of another cluster, including \
     queens that all restarted without their data";

@@ -8,10 +8,10 @@ use antfarm_scheduler::{GraphRecord, InstanceId, Pending};
 use axum::Json;
 use axum::http::Uri;
 
-use super::wording::for_display;
 use crate::api::Api;
 use crate::api::http::extract::{page_limit, split_query, state_filter};
 use crate::api::http::problem::Problem;
+use crate::wording::for_display;
 
 /// Lists by graph, node and index. The `after` cursor holds those numbers, so it stays valid after an answer.
 pub(crate) async fn list(api: Api, uri: Uri) -> Result<Json<PendingPage>, Problem> {

@@ -1,7 +1,7 @@
 //! Builds the API views of a schedule, with times in the schedule's time zone.
 
 use antfarm_api::view;
-use antfarm_api::views::{BlockerView, JsonText, RunTotalsView, RunView, Schedule};
+use antfarm_api::views::{BlockerView, JsonText, RunTotalsView, RunView, Schedule, ScheduleHealth};
 use antfarm_calendar::Calendar;
 use antfarm_model::{Timing, WallTime};
 use antfarm_scheduler::{Blocker, Run, RunKind, RunOutcome, RunRecord, ScheduleRecord, State, Times};
@@ -37,7 +37,13 @@ impl Snapshot {
             Timing::Every(span) => (None, Some(span.to_string())),
         };
         let next = zone.0.iter().flat_map(|calendar| calendar.times_after(now.max(record.cursor())));
-        let totals = record.totals();
+        let (totals, health) = (record.totals(), record.health(now));
+        let health = view!(ScheduleHealth {
+            status: health.status.as_str().to_owned(),
+            last_success: health.streak.last_success.map(|at| at.to_string()),
+            failures_in_a_row: health.streak.failures,
+            detail: health.detail,
+        });
         view!(Schedule {
             id: definition.id.to_string(),
             paused: record.is_paused(),
@@ -52,6 +58,8 @@ impl Snapshot {
             queued: record.queue().len() as u64,
             totals: RunTotalsView { started: totals.started, skipped: totals.skipped, refused: totals.failed },
             last: record.history().next_back().map(|entry| zone.entry(entry)),
+            expect_within: record.expect_within().map(|span| span.to_string()),
+            health: Some(health),
             created_at: record.created_at().to_string(),
             updated_at: record.updated_at().to_string(),
         })

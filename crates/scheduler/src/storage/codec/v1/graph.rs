@@ -14,7 +14,7 @@ frozen! {
         on_deadline: OnDeadlineV1,
         nodes: LongList<NodeV1>,
     }
-    apart max_parallel, bundle, on_cancel, params, result;
+    apart max_parallel, bundle, on_cancel, params, document, result;
 }
 
 impl GraphV1 {
@@ -29,6 +29,7 @@ impl GraphV1 {
             bundle: _,
             on_cancel: _,
             params: _,
+            document: _,
             result: _,
         } = graph;
         (id, OnFailureV1::freeze(on_failure), OnDeadlineV1::freeze(on_deadline), FrozenSlice::<_, NodeV1>::new(nodes))

@@ -45,7 +45,7 @@ frozen! {
         | Record::Backlog(_) | Record::Access(_) | Record::Schedules(_) | Record::Limiter(..)
         | Record::Restore(_) | Record::Workflow(_)
         | Record::ClusterUid(_) | Record::RemovedGraph { .. } | Record::Drill(_)
-        | Record::Requests(_) | Record::Files(_) | Record::DrillHistory(_) | Record::Resources(_)
+        | Record::Requests(_) | Record::Files(_) | Record::DrillHistory(_) | Record::Resources(_) | Record::Outbox(_)
 }
 
 frozen! { struct PositionV1 for Position { index: u64, term: u64 } }

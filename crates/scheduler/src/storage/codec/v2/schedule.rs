@@ -25,7 +25,7 @@ frozen! {
         Advance(advance: AdvanceV2),
         Start { id: Name, version: u64, run: RunV2, graph: Result<Arc<[u8]>, Arc<str>> },
     }
-    except ScheduleCommand::Define { .. } | ScheduleCommand::TriggerRun { .. }
+    except ScheduleCommand::Define { .. } | ScheduleCommand::TriggerRun { .. } | ScheduleCommand::Apply { .. }
 }
 
 frozen! {
@@ -74,7 +74,7 @@ frozen! {
         covered: Vec<(u64, u64)>,
         digest: (),
     }
-    except bundle
+    except bundle, expect_within, earlier, reported
 }
 
 frozen! {

@@ -60,5 +60,6 @@ frozen! {
     }
     except WorkflowRecord::ItemKeys | WorkflowRecord::Restored(_) | WorkflowRecord::Bundle(_) | WorkflowRecord::Files(_)
         | WorkflowRecord::Flow(_) | WorkflowRecord::Repeat { .. } | WorkflowRecord::Params(_)
+        | WorkflowRecord::Document(_)
         | WorkflowRecord::Revision(_)
 }

@@ -38,6 +38,7 @@ mod processes;
 pub mod random;
 mod relay;
 mod scratch;
+mod seaweed;
 mod seed;
 mod turn;
 mod wait;
@@ -63,6 +64,8 @@ pub use processes::{
 pub use random::Random;
 pub use relay::Relay;
 pub use scratch::{Scratch, temp_root};
+#[doc(hidden)]
+pub use seaweed::Seaweed;
 pub use seed::seed;
 pub use turn::Turn;
 pub use wait::wait_until;

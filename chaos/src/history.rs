@@ -19,10 +19,11 @@ mod responses;
 mod restores;
 mod schedule;
 mod workflow;
+mod workload;
 
 pub(crate) use attempt::{AttemptName, AttemptStep, ClosedBy, HostileEnd, OpenAttempt};
 pub(crate) use consensus::{
-    Ballot, Claim, DiskStep, EntryId, Membership, NOT_ADMITTED, Progress, Span, identity, split_identity,
+    Ballot, Claim, DiskStep, EntryId, Membership, NOT_ADMITTED, Progress, Span, identity, identity_of, split_identity,
 };
 pub(crate) use event_log::Event;
 pub(crate) use evidence::{Evidence, Op, Outcome, Success};
@@ -41,3 +42,4 @@ pub(crate) use schedule::{SCHEDULED_CLEANUP, ScheduleEnd, ScheduleEvent, Schedul
 pub(crate) use workflow::{
     Document, Edits, InstanceEnd, Items, Revision, RunEnd, Step, When, Workflow, WorkflowEvent, WorkflowHistory,
 };
+pub(crate) use workload::Workload;

@@ -2,6 +2,7 @@
 //!
 //! ```text
 //!  scenario ──> run ──┬── cluster      queen and forager processes, each in its own network namespace if possible
+//!                     ├── store        an S3 server, in a run with files
 //!                     ├── workload     clients that submit, retry, cancel, read and decide ─┐
 //!                     ├── nemesis      faults from a catalogue, each confirmed              ├──> history, ledger
 //!                     ├── watch        events, metrics, digests, logs                       ┘         │
@@ -14,6 +15,7 @@ mod capability;
 mod closing;
 mod cluster;
 mod config;
+mod coverage;
 mod cpu_quota;
 mod harness;
 mod host;
@@ -26,6 +28,7 @@ mod network;
 mod occurrence;
 mod packet_delay;
 mod preload;
+mod programs;
 mod report;
 mod run;
 mod scenario;
@@ -33,6 +36,7 @@ mod session;
 mod setup;
 mod slow_disk;
 mod slow_link;
+mod store;
 mod summary;
 mod system;
 mod tally;
@@ -49,7 +53,7 @@ use clap::Args;
 use clap::builder::{PossibleValuesParser, TypedValueParser};
 
 use crate::crash_states::Engine;
-use crate::history::Evidence;
+use crate::history::{Evidence, Workload};
 pub(crate) use isolation::{IsolationArguments, isolation};
 pub(crate) use latency::{LatencyArguments, latency};
 use run::Phases;
@@ -78,6 +82,10 @@ pub(crate) struct RealArguments {
     /// The storage engine. Default: drawn from the seed for `random`, otherwise segments.
     #[arg(long)]
     engine: Option<Engine>,
+    /// Run each scenario once with each of these workloads. Default: drawn from the seed for `random`, `files` for
+    /// `store-outage`, otherwise `workflows`.
+    #[arg(long, value_name = "NAME,…", value_delimiter = ',')]
+    workload: Vec<Workload>,
     /// The seed for the faults, their times and the workload. Default: random. Runs are not deterministic.
     #[arg(long)]
     seed: Option<u64>,
@@ -96,13 +104,15 @@ pub(crate) struct RealArguments {
 }
 
 impl RealArguments {
-    fn setup(&self, scenario: &Scenario, seed: u64) -> Setup {
+    fn setup(&self, scenario: &Scenario, workload: Option<Workload>, seed: u64) -> Setup {
         let drawn = Setup::draw(seed);
-        let default = if scenario.name == scenario::random().name { drawn } else { Setup::DEFAULT };
+        let default = if scenario.name == scenario::random().name { drawn } else { scenario.setup() };
         Setup {
             queens: self.queens.unwrap_or(default.queens),
             engine: self.engine.unwrap_or(default.engine),
             snapshots_often: drawn.snapshots_often,
+            workload: workload.unwrap_or(default.workload),
+            repairs: default.repairs,
         }
     }
 }
@@ -127,21 +137,28 @@ pub(crate) fn real(arguments: &RealArguments) -> anyhow::Result<()> {
     let mut session = Session::begin(arguments)?;
     first.retain(|scenario| session.admit(scenario, !arguments.all));
     let repeated = if arguments.all { vec![scenario::random()] } else { first.clone() };
+    let workloads: Vec<_> = match &arguments.workload[..] {
+        [] => vec![None],
+        named => named.iter().copied().filter(|workload| session.admit_workload(*workload)).map(Some).collect(),
+    };
     let duration = Duration::from_mins(arguments.minutes.unwrap_or(0).into());
     for (number, scenario) in first.iter().chain(repeated.iter().cycle()).enumerate() {
-        if number >= first.len() && session.elapsed() >= duration {
+        if workloads.is_empty() || (number >= first.len() && session.elapsed() >= duration) {
             break;
         }
-        session.run_scenario(scenario, Phases::FULL, |seed| arguments.setup(scenario, seed))?;
+        for workload in &workloads {
+            session.run_scenario(scenario, Phases::FULL, |seed| arguments.setup(scenario, *workload, seed))?;
+        }
     }
     session.end(arguments.report.as_deref())
 }
 
 /// Executes the two short runs of `chaos quick`.
 pub(crate) fn quick() -> anyhow::Result<()> {
-    let on_sled = Setup { engine: Engine::Sled, ..Setup::DEFAULT };
+    let plain = Setup { workload: Workload::Plain, ..Setup::DEFAULT };
+    let on_sled = Setup { engine: Engine::Sled, ..plain };
     let mut session = Session::begin(&RealArguments::default())?;
-    for (name, phases, setup) in [("queens", Phases::QUICK, Setup::DEFAULT), ("sampler", Phases::ONCE, on_sled)] {
+    for (name, phases, setup) in [("queens", Phases::QUICK, plain), ("sampler", Phases::ONCE, on_sled)] {
         let scenario = scenario::named(name)?;
         if session.admit(scenario, false) {
             session.run_scenario(scenario, phases, |_| setup)?;

@@ -1,5 +1,6 @@
 //! The workload that real and simulated runs share: graphs, programs and operators.
 
+pub(crate) mod counts;
 pub(crate) mod files;
 mod flows;
 mod graphs;
@@ -17,7 +18,9 @@ mod workflows;
 pub(crate) use flows::FlowSetup;
 pub(crate) use graphs::{Timing, graph};
 pub(crate) use operator_context::OperatorContext;
-pub(crate) use programs::{FILE_PROGRAMS, GRACE_MS, LIMITED_PROGRAMS, PROGRAMS, Program, SIZED_PROGRAMS};
+pub(crate) use programs::{
+    FILE_PROGRAMS, GRACE_MS, LIMITED_PROGRAMS, PROGRAMS, Program, SIZED_PROGRAMS, SUBMITTED_PROGRAMS,
+};
 pub(crate) use request::request;
 pub(crate) use schedule_operator::ScheduleOperator;
 pub(crate) use submitted::{RequestOutcome, Submitted, verdict};

@@ -16,11 +16,21 @@ pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
 fn epochs_never_decrease(evidence: &Evidence) -> Result<(), Violation> {
     let mut highest: BTreeMap<String, u64> = BTreeMap::new();
     let mut identities = BTreeMap::new(); // the Raft identity of each queen process
+    let mut losses = Vec::new();
     for record in &evidence.records {
         if let What::Disk { queen, life, .. } = &record.what {
             identities.insert((split_identity(*queen).0, *life), *queen);
         }
-        let name = |queen: &u16, life: &u32| format!("queen-{}", identities.get(&(*queen, *life)).unwrap_or(queen));
+        if let What::Wiped { queen, life } = &record.what {
+            losses.push((*queen, *life));
+        }
+        let name = |queen: &u16, life: &u32| {
+            let name = format!("queen-{}", identities.get(&(*queen, *life)).unwrap_or(queen));
+            match losses.iter().rfind(|(wiped, since)| wiped == queen && since <= life) {
+                Some((_, since)) => format!("{name} with the disk of life {since}"),
+                None => name,
+            }
+        };
         let (who, epoch) = if let What::Status(QueenStatus { queen, life, epoch, .. }) = &record.what {
             (name(queen, life), *epoch)
         } else if let What::Learnt { forager, epoch, .. } = &record.what {
@@ -69,6 +79,20 @@ mod tests {
                 sample.add("poll-1", What::Status(QueenStatus { queen: 1, life: 2, epoch: 1, leads: false }));
             }),
         );
+    }
+
+    #[test]
+    fn a_lost_disk_excuses_a_lower_epoch_only_once() {
+        let with_epochs = |epochs: [u64; 2]| {
+            sample_with(|sample| {
+                sample.add("fault-1", What::Wiped { queen: 1, life: 2 });
+                for (life, epoch) in (2..).zip(epochs) {
+                    sample.add("poll-1", What::Status(QueenStatus { queen: 1, life, epoch, leads: false }));
+                }
+            })
+        };
+        assert!(super::check(&with_epochs([0, 1])).is_ok());
+        assert_violates("S2", &with_epochs([1, 0]));
     }
 
     #[test]

@@ -3,6 +3,7 @@
 
 use std::collections::BTreeSet;
 
+use antfarm_replication::split_raft_id;
 use serde::{Deserialize, Serialize};
 
 /// Disks, claims, ballots and voters name a Raft identity: the member id plus this number for each generation.
@@ -13,6 +14,12 @@ pub(crate) const NOT_ADMITTED: u16 = 600;
 
 pub(crate) fn identity(member: u16, generation: u16) -> u16 {
     member + generation * PER_GENERATION
+}
+
+/// The history's number for an id in a vote or a configuration.
+pub(crate) fn identity_of(raft_id: u64) -> u16 {
+    let (member, generation) = split_raft_id(raft_id);
+    u16::try_from(member.0).map_or(u16::MAX, |member| identity(member, generation))
 }
 
 /// The member id and the generation of a Raft identity.

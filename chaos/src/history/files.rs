@@ -12,7 +12,8 @@ pub(crate) type FileSet = BTreeMap<String, String>;
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum ObjectEvent {
-    /// An object was deleted at the request of a process that had applied this index; 0 for a forager.
+    /// An object was deleted at the request of a process that had applied this index; 0 for a forager. Seen from
+    /// outside, `applied` is an index that was read after the object had gone.
     Deleted { key: String, cluster: String, applied: u64 },
     /// The objects below `prefix` were committed outputs, and still were at this index. `was_stored` is whether the
     /// store had received their listing when they were first seen in a state.

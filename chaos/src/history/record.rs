@@ -21,6 +21,7 @@ use super::resources::Allocation;
 use super::restores::Restored;
 use super::schedule::ScheduleEvent;
 use super::workflow::{Revision, Workflow, WorkflowEvent};
+use super::workload::Workload;
 
 /// One observation, with its time and author.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -41,6 +42,8 @@ pub(crate) struct Record {
 pub(crate) enum What {
     /// The run's configuration.
     Plan(Plan),
+    /// `real`: the work that the run is meant to cover.
+    Workload { workload: Workload },
     /// A phase of the run begins.
     Phase { phase: Phase },
     /// A process was started.
@@ -122,13 +125,15 @@ pub(crate) enum What {
     Regressed { queen: u16 },
     /// `real`: a queen was removed from the cluster, and another took its place.
     Replaced { queen: u16, successor: u16 },
+    /// `real`: a queen lost its disk. From the start `life` on, it has another Raft identity.
+    Wiped { queen: u16, life: u32 },
     /// An action or observation of a workflow's operator.
     Workflow { graph: String, event: WorkflowEvent },
     /// An action or observation of a schedule's operator.
     Schedule { id: String, event: ScheduleEvent },
     /// The graph template that a schedule submits. The template has the schedule's id.
     Template { graph: GraphSpec },
-    /// `sim`: something happened to the objects of the store.
+    /// Something happened to the objects of the store.
     Object { event: ObjectEvent },
     /// `sim`: the leader applied an assignment of attempts with a request.
     Allocation(Allocation),
@@ -232,6 +237,10 @@ pub(crate) enum FaultKind {
     SlowStore,
     /// Writes to the object store time out, and take effect later.
     LateWrite,
+    /// A queen starts with an empty data directory.
+    LostDisk,
+    /// A voter stays down until a spare has taken its place.
+    DeadVoter,
 }
 
 impl fmt::Display for FaultKind {
@@ -268,6 +277,8 @@ impl fmt::Display for FaultKind {
             Self::StoreOutage => "store-outage",
             Self::SlowStore => "slow-store",
             Self::LateWrite => "late-write",
+            Self::LostDisk => "lost-disk",
+            Self::DeadVoter => "dead-voter",
         })
     }
 }

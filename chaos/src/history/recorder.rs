@@ -38,6 +38,11 @@ impl Recorder {
         RecordWriter { recorder: self, by: by.into(), seq: 0 }
     }
 
+    /// Makes the records so far readable in the file.
+    pub(crate) fn flush(&self) -> std::io::Result<()> {
+        self.file.lock().unwrap_or_else(PoisonError::into_inner).0.flush()
+    }
+
     /// Flushes the history. Fails if any write failed, because an incomplete history cannot be checked.
     pub(crate) fn finish(self) -> anyhow::Result<()> {
         let (mut file, error) = self.file.into_inner().unwrap_or_else(PoisonError::into_inner);

@@ -1,4 +1,4 @@
-//! The machine capabilities that faults need. Each is probed once, on a scratch namespace or directory.
+//! The machine capabilities that faults and workloads need. Each is probed once, on a scratch namespace or directory.
 
 use std::collections::BTreeMap;
 use std::net::{TcpListener, TcpStream};
@@ -11,6 +11,7 @@ use super::cpu_quota::{CpuQuota, PERIOD};
 use super::host::Host;
 use super::packet_delay::PacketDelay;
 use super::slow_disk::SlowDisk;
+use super::store::Store;
 use super::wall_clock::WallClock;
 use crate::crash_states::Volume;
 
@@ -26,6 +27,7 @@ pub(super) enum Capability {
     SyncDelay,
     ClockOffset,
     CpuQuota,
+    S3Server,
 }
 
 impl Capability {
@@ -48,6 +50,7 @@ impl Capability {
             Self::SyncDelay => "a C compiler",
             Self::ClockOffset => "a C compiler and a writable vDSO on x86-64",
             Self::CpuQuota => "the cgroup CPU controller",
+            Self::S3Server => "SeaweedFS (weed), curl and setpriv",
         }
     }
 
@@ -67,6 +70,7 @@ impl Capability {
             Self::SyncDelay => SlowDisk::build(Scratch::new().folder(), "probe").map(drop),
             Self::ClockOffset => WallClock::probe(Scratch::new().folder()),
             Self::CpuQuota => CpuQuota::new(PERIOD).map(drop),
+            Self::S3Server => Store::probe(),
         }
     }
 }

@@ -13,8 +13,11 @@ use super::capability::Capability;
 use super::config::{self, FORAGERS, Settings};
 use super::machine::Machine;
 use super::network::Network;
+use super::programs;
 use super::setup::Setup;
-use crate::history::{QueenStatus, RecordWriter, What};
+use super::store::{STORE, Store};
+use super::watch::MEMBERSHIP_LOG;
+use crate::history::{QueenStatus, RecordWriter, What, Workload};
 
 /// The timeout for reading a queen's metrics.
 const POLL_TIMEOUT: Duration = Duration::from_millis(300);
@@ -28,6 +31,8 @@ pub(super) struct Cluster {
     machines: Vec<Machine>,
     members: Mutex<Vec<u16>>,
     has_alternative_settings: AtomicBool,
+    /// The S3 server, in a run with files.
+    pub(super) store: Option<Store>,
     pub(super) network: Network,
     pub(super) folder: PathBuf,
     /// The path of the ledger.
@@ -50,33 +55,45 @@ impl Cluster {
             let role = if queens.contains(name) { "queen" } else { "forager" };
             Process::new(name.clone(), role, folder.join(format!("{name}.toml")))
         });
-        Ok(Self {
+        let has_store = setup.workload == Workload::Files;
+        let network = Network::new(&[&names[..], has_store.then(|| STORE.to_owned()).as_slice()].concat());
+        let cluster = Self {
             setup,
             processes: processes.collect(),
             machines: queens.iter().map(|name| Machine::new(folder, name, capabilities)).collect::<Result<_, _>>()?,
             members: Mutex::new((1..=setup.queens).collect()),
             has_alternative_settings: AtomicBool::new(false),
-            network: Network::new(&names),
+            store: has_store.then(|| Store::spawn(&network, folder)).transpose()?,
+            network,
             folder: folder.to_owned(),
             ledger: ledger.to_str().context("the folder's name is not UTF-8")?.to_owned(),
-        })
+        };
+        programs::install(&cluster)?;
+        Ok(cluster)
     }
 
-    /// Starts the current members and the foragers.
+    /// Starts the current members and the foragers, once the store is ready.
     pub(super) fn start_all(&self) -> anyhow::Result<()> {
+        self.store.iter().try_for_each(Store::await_ready)?;
         self.names().try_for_each(|name| self.start(&name).map(drop))
     }
 
     /// Starts a process with the current members and settings in its configuration, and returns its pid.
     pub(super) fn start(&self, name: &str) -> anyhow::Result<i32> {
         let mut command = self.network.command(name);
+        if self.store.is_some() {
+            Store::isolate(&mut command);
+        }
+        let process = self.process(name)?;
         let text = if let Some(id) = queen_id(name) {
             self.machine(name)?.attach(&mut command);
+            command.envs(self.setup.repairs.then_some(("RUST_LOG", MEMBERSHIP_LOG)));
             config::queen(id, self)
         } else {
-            config::forager(name, self)
-        };
-        let process = self.process(name)?;
+            let forager = programs::Forager::of(self, name, process.life());
+            forager.attach(&mut command);
+            config::forager(&forager)
+        } + &self.store.as_ref().map(Store::section).unwrap_or_default();
         let path = process.config();
         fs::write(path, text).with_context(|| format!("cannot write {}", path.display()))?;
         process.start(command)

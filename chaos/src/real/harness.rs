@@ -1,5 +1,6 @@
 //! The state that all threads of a run share: the cluster, the submitted graphs, the phase and the history recorder.
 
+use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU8, AtomicU64, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -8,7 +9,7 @@ use antfarm_testkit::Answer;
 use tokio::sync::watch;
 
 use super::cluster::Cluster;
-use crate::history::{Call, GraphShown, Phase, RecordWriter, Recorder, What};
+use crate::history::{Call, Document, GraphShown, Phase, RecordWriter, Recorder, What};
 use crate::random::Random;
 use crate::work::{RequestOutcome, Submitted, request};
 
@@ -28,6 +29,7 @@ pub(super) struct Harness<'a> {
     ops: AtomicU64,
     phase: AtomicU8,
     submitted: Mutex<Submitted>,
+    with_files: Mutex<BTreeMap<String, Vec<Document>>>,
 }
 
 impl<'a> Harness<'a> {
@@ -41,6 +43,7 @@ impl<'a> Harness<'a> {
             ops,
             phase,
             submitted,
+            with_files: Mutex::default(),
         }
     }
 
@@ -63,6 +66,11 @@ impl<'a> Harness<'a> {
     /// The graphs submitted so far.
     pub(super) fn submitted(&self) -> MutexGuard<'_, Submitted> {
         self.submitted.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// The documents that were sent for each workflow with files.
+    pub(super) fn with_files(&self) -> MutexGuard<'_, BTreeMap<String, Vec<Document>>> {
+        self.with_files.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// The id of a random queen that is currently a member.

@@ -12,10 +12,12 @@ mod link;
 mod membership;
 mod partition;
 mod power;
+mod repair;
 mod rollback;
 mod settings;
 mod status;
 mod stop;
+mod store;
 mod sync;
 mod target;
 
@@ -53,23 +55,22 @@ const MAX_REST: Duration = Duration::from_millis(2_500);
 /// The percentage of rounds that add a second fault, if the scenario and the first fault allow that.
 const PAIR_PERCENT: u64 = 35;
 
-/// Injects and undoes faults for the duration `lasting`. If `in_pairs` is false, continues past that duration until
+/// Injects and undoes faults while `goes_on` says so. If `in_pairs` is false, continues at least until
 /// each fault has run once on each of its targets.
 pub(super) fn inject_all(
     harness: &Harness<'_>,
     records: &mut RecordWriter<'_>,
     random: &mut Random,
     (targeted_faults, in_pairs): (&[TargetedFault], bool),
-    lasting: Duration,
+    goes_on: impl Fn() -> bool,
 ) -> anyhow::Result<()> {
-    let until = Instant::now() + lasting;
     let (mut number, mut turn) = (0, 0);
-    while Instant::now() < until || (!in_pairs && turn < targeted_faults.len()) {
+    while (!in_pairs && turn < targeted_faults.len()) || goes_on() {
         let mut round =
             if in_pairs { draw(targeted_faults, random) } else { vec![targeted_faults[turn % targeted_faults.len()]] };
         turn += 1;
         let hold = between(MIN_HOLD, MAX_HOLD, random);
-        round.retain(|one| one.fault.kind != FaultKind::Membership || harness.cluster.spare().is_some());
+        round.retain(|one| !one.fault.takes_spare() || harness.cluster.spare().is_some());
         let needs_health = round.iter().any(|one| one.fault.overlap == Overlap::Never);
         if needs_health
             && await_goal(records, Goal::Maintenance, Instant::now(), || all_ready(harness.cluster)).is_none()

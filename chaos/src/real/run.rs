@@ -10,13 +10,14 @@ use anyhow::{Context, bail, ensure};
 use super::cluster::Cluster;
 use super::config::{FORAGERS, MODEL_SLOTS, SLOTS};
 use super::harness::{Harness, TIMEOUT};
+use super::nemesis::TargetedFault;
 use super::scenario::Scenario;
 use super::setup::Setup;
 use super::verdict::{MIN_CALM_SUBMISSIONS, Verdict, judge};
-use super::{closing, nemesis, watch, workload};
-use crate::history::{Phase, Plan, Recorder, What};
+use super::{closing, coverage, nemesis, watch, workload};
+use crate::history::{Evidence, Phase, Plan, Recorder, What, Workload};
 use crate::random::Random;
-use crate::work::PROGRAMS;
+use crate::work::{FILE_PROGRAMS, PROGRAMS};
 
 /// The number of workload clients.
 const CLIENTS: usize = 4;
@@ -33,23 +34,21 @@ const CLOCK_ERROR_MS: u64 = 100;
 /// The interval between polls.
 const POLL_INTERVAL: Duration = Duration::from_millis(30);
 
-/// The durations of a run's phases, and whether the run has operators.
+/// How much longer faults may continue while a property of the workload has had nothing to check.
+const MAX_EXTENSION: Duration = Duration::from_mins(1);
+
+/// The durations of a run's phases.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Phases {
     calm: Duration,
     faults: Duration,
-    /// Whether operators run workflows, schedules and graphs with limits. These add load, and only a full-length run
-    /// covers their properties.
-    has_operators: bool,
 }
 
 impl Phases {
-    pub(super) const FULL: Self =
-        Self { calm: Duration::from_secs(3), faults: Duration::from_secs(20), has_operators: true };
-    pub(super) const QUICK: Self =
-        Self { calm: Duration::from_secs(2), faults: Duration::from_secs(12), has_operators: false };
+    pub(super) const FULL: Self = Self { calm: Duration::from_secs(3), faults: Duration::from_secs(20) };
+    pub(super) const QUICK: Self = Self { calm: Duration::from_secs(2), faults: Duration::from_secs(12) };
     /// A short run that injects each of the scenario's faults once on each target.
-    pub(super) const ONCE: Self = Self { calm: Duration::from_secs(2), faults: Duration::ZERO, has_operators: false };
+    pub(super) const ONCE: Self = Self { calm: Duration::from_secs(2), faults: Duration::ZERO };
 }
 
 /// The parameters of one run.
@@ -78,6 +77,7 @@ impl Run {
 
     /// Executes the run and writes its history to the run's directory.
     fn record(&self) -> anyhow::Result<()> {
+        ensure!(!self.faults().is_empty(), "the workload {} allows no fault of the scenario", self.setup.workload);
         let _ = fs::remove_dir_all(&self.folder); // left by an earlier run with the same seed
         fs::create_dir_all(&self.folder).with_context(|| format!("cannot create {}", self.folder.display()))?;
         let cluster =
@@ -92,6 +92,7 @@ impl Run {
         let mut records = recorder.writer("nemesis");
         records.write(What::Clock { wall_ms: super::workload::wall_ms(), error_ms: CLOCK_ERROR_MS });
         records.write(What::Plan(self.plan(cluster)));
+        records.write(What::Workload { workload: self.setup.workload });
         cluster.start_all()?;
         await_ready(cluster)?;
         let harness = Harness::new(cluster, recorder);
@@ -114,9 +115,10 @@ impl Run {
             threads.spawn(move || workload::send_garbage(harness, disturbing));
             threads.spawn(move || watch::watch_memory(harness));
             threads.spawn(move || watch::watch_waits(harness));
-            if self.phases.has_operators {
-                workload::start_operators(threads, harness, self.seed);
+            if let Some(store) = &cluster.store {
+                threads.spawn(move || watch::watch_objects(harness, store));
             }
+            workload::start_operators(threads, harness, self.seed);
             let ended = self.drive_phases(harness, &mut records, &mut random);
             // Even after an error, the other threads must see that the run is over, because the queens are killed next.
             harness.enter(Phase::Closing, &mut records);
@@ -140,8 +142,10 @@ impl Run {
             thread::sleep(POLL_INTERVAL);
         }
         harness.enter(Phase::Faults, records);
-        let targeted_faults = self.scenario.possible_faults();
-        nemesis::inject_all(harness, records, random, (&targeted_faults, self.scenario.in_pairs), self.phases.faults)?;
+        let (began, planned) = (Instant::now(), self.phases.faults);
+        let goes_on =
+            || began.elapsed() < planned || (began.elapsed() < planned + MAX_EXTENSION && self.lacks_evidence(harness));
+        nemesis::inject_all(harness, records, random, (&self.faults(), self.scenario.in_pairs), goes_on)?;
         closing::await_restarts(harness, records);
         harness.enter(Phase::Healed, records);
         let has_leader = closing::settle(harness, records);
@@ -149,8 +153,23 @@ impl Run {
         if has_leader { closing::final_reads(harness, records) } else { Ok(()) }
     }
 
+    /// Whether the history so far gives some property of the workload nothing to check.
+    fn lacks_evidence(&self, harness: &Harness<'_>) -> bool {
+        if coverage::required(self.setup.workload).is_empty() {
+            return false;
+        }
+        // A read can meet a partial line. The next round then reads again.
+        let evidence = harness.recorder.flush().ok().and_then(|()| Evidence::load(&self.folder).ok());
+        evidence.is_none_or(|evidence| coverage::of_workload(&evidence).iter().any(|(_, count)| *count == 0))
+    }
+
+    /// The scenario's faults that this machine and this cluster allow.
+    fn faults(&self) -> Vec<TargetedFault> {
+        self.scenario.possible_faults().into_iter().filter(|one| self.setup.allows(one.fault.kind)).collect()
+    }
+
     fn plan(&self, cluster: &Cluster) -> Plan {
-        let targeted_faults = self.scenario.possible_faults();
+        let targeted_faults = self.faults();
         // A scenario that draws faults at random is not required to draw every kind.
         let mut faults: Vec<_> =
             targeted_faults.iter().filter(|_| !self.scenario.in_pairs).map(|one| one.fault.kind).collect();
@@ -183,7 +202,7 @@ fn await_ready(cluster: &Cluster) -> anyhow::Result<()> {
         ensure!(Instant::now() < until, "the cluster did not start: {error:#}");
         thread::sleep(POLL_INTERVAL);
     }
-    for program in &PROGRAMS {
+    for program in PROGRAMS.iter().chain(FILE_PROGRAMS.iter().filter(|_| cluster.setup.workload == Workload::Files)) {
         http.put(&format!("/v1/tools/{}", program.name), &program.manifest().to_string())?.ok()?;
     }
     Ok(())

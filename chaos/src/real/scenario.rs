@@ -5,10 +5,12 @@ use std::collections::BTreeMap;
 use super::capability::Capability;
 use super::nemesis::Target::{
     self, AllForagers, AllQueens, Follower, Forager, ForagerAndLeader, Leader, LeaderAndFollower, Majority, Minority,
+    Store,
 };
 use super::nemesis::TargetedFault;
 use super::nemesis::faults::{self, Fault};
-use crate::history::FaultKind;
+use super::setup::Setup;
+use crate::history::{FaultKind, Workload};
 
 /// The number of spare queens, which can replace members during a run.
 const SPARE_QUEENS: u16 = 2;
@@ -76,6 +78,9 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     one("clock-step", "wall clocks step by 10 s to a year", &[&faults::STEP_CLOCK], &[Leader, Follower, Majority]),
     one("cpu-starvation", "a process gets 1 to 2 % of a core", &[&faults::STARVE], ANY),
     one("membership", "a queen is replaced by a new one", &[&faults::REPLACE], EITHER),
+    one("lost-disk", "a minority of the queens starts with empty disks", &[&faults::WIPE], &[Minority, Follower]),
+    one("dead-voter", "a voter dies beside a spare", &[&faults::KILL_VOTER], EITHER),
+    one("store-outage", "the S3 server hangs, or resets connections", &[&faults::HANG_STORE, &faults::REFUSE_STORE], &[Store]),
     one("reconfiguration", "a rolling restart changes the settings", &[&faults::RECONFIGURE], &[AllQueens]),
     one("sampler", "delay, a disk error and a power loss hit the leader", &[&faults::DELAY, &faults::FAIL_DISK, &faults::POWER_LOSS], &[Leader]),
     Scenario {
@@ -135,8 +140,15 @@ impl Scenario {
         self.possible_faults().iter().flat_map(|one| one.fault.capabilities).copied().collect()
     }
 
+    /// The default cluster for a scenario that is not random.
+    pub(super) fn setup(&self) -> Setup {
+        let has = |kind| self.targeted_faults().iter().any(|one| one.fault.kind == kind);
+        let workload = if has(FaultKind::StoreOutage) { Workload::Files } else { Setup::DEFAULT.workload };
+        Setup { workload, repairs: has(FaultKind::LostDisk) || has(FaultKind::DeadVoter), ..Setup::DEFAULT }
+    }
+
     pub(super) fn spare_queens(&self) -> u16 {
-        if self.targeted_faults().iter().any(|one| one.fault.kind == FaultKind::Membership) { SPARE_QUEENS } else { 0 }
+        if self.targeted_faults().iter().any(|one| one.fault.takes_spare()) { SPARE_QUEENS } else { 0 }
     }
 
     /// Whether the scenario can freeze a forager, so that its tools may outlive their lease. The `append` tool must
@@ -159,6 +171,14 @@ mod tests {
     fn only_scenarios_that_freeze_a_forager_make_tools_check_their_fences() {
         let guarded: Vec<&str> = SCENARIOS.iter().filter(|one| one.needs_guard()).map(|one| one.name).collect();
         assert_eq!(guarded, ["forager-stopped", "cpu-starvation", "random"]);
+    }
+
+    #[test]
+    fn the_default_cluster_of_a_scenario_allows_all_its_faults() {
+        for scenario in SCENARIOS.iter().filter(|one| one.name != random().name) {
+            let is_allowed = |one: &TargetedFault| scenario.setup().allows(one.fault.kind);
+            assert!(scenario.targeted_faults().iter().all(is_allowed), "{}", scenario.name);
+        }
     }
 
     #[test]

@@ -9,6 +9,7 @@ use antfarm_report::{Block, Page};
 use antfarm_testkit::{Hosts, Turn, binary, temp_root};
 use anyhow::{Context, ensure};
 
+use super::capability::Capability;
 use super::occurrence::occurrences;
 use super::run::{Phases, Run};
 use super::scenario::Scenario;
@@ -18,7 +19,7 @@ use super::tally::Tally;
 use super::verdict::Verdict;
 use super::{RealArguments, report};
 use crate::crash_states::Volume;
-use crate::history::Evidence;
+use crate::history::{Evidence, Workload};
 use crate::random::Random;
 
 /// The upper bound for seeds, which keeps them easy to type.
@@ -91,6 +92,16 @@ impl Session {
         can_run
     }
 
+    /// Returns whether this machine can run a workload that the user named. If not, the session fails.
+    pub(super) fn admit_workload(&mut self, workload: Workload) -> bool {
+        let missing = (workload == Workload::Files).then(|| Capability::S3Server.check().err()).flatten();
+        if let Some(reason) = &missing {
+            println!("{workload:<26}NOT RUN: the workload {reason}");
+            self.failures.push(format!("the workload {workload} cannot run here"));
+        }
+        missing.is_none()
+    }
+
     /// Runs a scenario with the next seed, on the cluster that `setup` chooses for that seed. Call `admit` first.
     pub(super) fn run_scenario(
         &mut self,
@@ -104,14 +115,14 @@ impl Session {
         let run = Run { scenario, seed, setup, phases, folder };
         let verdict = run.execute();
         let evidence = Evidence::load(&run.folder).ok();
-        let title = format!("{name:<26}seed {seed}, {setup}");
+        let title = format!("{name:<26}seed {seed}, {setup}, {}", setup.workload);
         let seconds = began.elapsed().as_secs_f64();
         if let Verdict::Sound(tally) = &verdict {
             println!("{title}, {seconds:.0} s: sound: {tally}");
             run.remove_folder();
         } else {
-            let (kept, Setup { queens, engine, .. }) = (run.folder.display(), setup);
-            let options = format!("--seed {seed} --queens {queens} --engine {}", engine.name());
+            let (kept, Setup { queens, engine, workload, .. }) = (run.folder.display(), setup);
+            let options = format!("--seed {seed} --queens {queens} --engine {} --workload {workload}", engine.name());
             println!("{title}, {seconds:.0} s: {verdict}\n  kept: {kept}");
             println!("  again: cargo run --release -p chaos -- real {name} {options}");
             println!("  judge again: cargo run --release -p chaos -- real --judge {kept}");

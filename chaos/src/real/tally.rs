@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
+use super::coverage;
 use super::occurrence::occurrences;
 use crate::checkers::Agreement;
 use crate::history::{Call, Evidence, FaultKind, LineKind, What};
@@ -22,6 +23,8 @@ pub(super) struct Tally {
     elections: u64,
     /// How many graphs the two linearizability checks covered.
     orders: Agreement,
+    /// The evidence for the properties of the workloads and repairs.
+    covered: BTreeMap<String, usize>,
 }
 
 impl Tally {
@@ -46,6 +49,7 @@ impl Tally {
         tally.attempts = evidence.ledger.iter().filter(|line| line.event == LineKind::Start).count() as u64;
         tally.elections =
             evidence.records.iter().filter(|record| matches!(record.what, What::Leads { .. })).count() as u64;
+        tally.covered = coverage::counts(evidence).into_iter().collect();
         tally
     }
 
@@ -60,6 +64,9 @@ impl Tally {
         self.elections += other.elections;
         self.orders.graphs += other.orders.graphs;
         self.orders.witnessed += other.orders.witnessed;
+        for (subject, number) in &other.covered {
+            *self.covered.entry(subject.clone()).or_default() += number;
+        }
     }
 }
 
@@ -78,6 +85,7 @@ impl fmt::Display for Tally {
             self.elections,
             self.orders.graphs,
             self.orders.witnessed
-        )
+        )?;
+        self.covered.iter().try_for_each(|(subject, number)| write!(f, ", {number} {subject}"))
     }
 }

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::path::Path;
 
+use super::coverage;
 use super::occurrence::occurrences;
 use super::tally::Tally;
 use crate::checkers::{Agreement, Violation, check_evidence, compare_linearizability};
@@ -62,6 +63,8 @@ fn missing(evidence: &Evidence, agreement: Agreement) -> Vec<String> {
         .chain(operator_coverage_counts(evidence))
         .filter(|(_, number)| *number == 0);
     missing.extend(coverage_counts.map(|(subject, _)| format!("the run has no {subject}, so that was not checked")));
+    let absent = coverage::counts(evidence).into_iter().filter(|(_, number)| *number == 0);
+    missing.extend(absent.map(|(subject, _)| format!("the run has no {subject}, so that was not checked")));
     if agreement.witnessed == 0 {
         missing.push("no graph was covered by both linearizability checks".to_owned());
     }

@@ -1,9 +1,10 @@
 //! The load during a run: clients that submit, resubmit, cancel and read graphs, a client that decides unknown
-//! outcomes, a client that sends garbage, and the operators of workflows, schedules and limits.
+//! outcomes, a client that sends garbage, and the operators of the run's workload.
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
 mod client;
+mod context;
 mod decider;
 mod hostile;
 mod operators;

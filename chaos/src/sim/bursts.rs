@@ -8,7 +8,7 @@ use super::client::submit;
 use super::features::Feature;
 use super::harness::Harness;
 use super::plan::Plan;
-use crate::history::{GraphSpec, NodeSpec, RunMode, Tool};
+use crate::history::{GraphSpec, NodeSpec, Tool};
 use crate::random::Random;
 
 #[derive(Clone, Copy)]
@@ -51,12 +51,4 @@ async fn work(harness: Harness, bursts: Bursts, mut random: Random) {
         drop(working);
         sleep(Duration::from_millis(1_000 + random.below(bursts.max_pause_ms))).await;
     }
-}
-
-/// Attempts that are short enough to wait in a keeper, where some get stuck behind slow ones.
-pub(super) fn pipelined(id: String, is_persistent: bool) -> GraphSpec {
-    let nodes = [("a", Tool::Instant, 300), ("b", Tool::Compute, 30), ("c", Tool::Instant, 40)];
-    let run = Some(if is_persistent { RunMode::Persistent } else { RunMode::PerAttempt });
-    let array = |(id, tool, count)| NodeSpec { count: Some(count), run, ..NodeSpec::new(id, tool, &[]) };
-    GraphSpec::new(id, nodes.map(array).into())
 }

@@ -3,11 +3,11 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use antfarm_replication::{StoredVote, split_raft_id, stored_generation, stored_vote, term_of_record};
+use antfarm_replication::{StoredVote, stored_generation, stored_vote, term_of_record};
 use antfarm_storage::{LogEngine, MemoryEngine, OnDurable, Record, StorageError};
 
 use super::collector::{Collector, RecordWriter};
-use crate::history::{Ballot, DiskStep, EntryId, NOT_ADMITTED, Span, What, identity};
+use crate::history::{Ballot, DiskStep, EntryId, NOT_ADMITTED, Span, What, identity, identity_of};
 
 /// Records one queen's disk events across restarts. Clones share their state.
 #[derive(Clone)]
@@ -136,12 +136,6 @@ impl DiskRecorder {
     fn inner(&self) -> MutexGuard<'_, Inner> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
-}
-
-/// The history's number for an id in a vote or a configuration.
-pub(super) fn identity_of(raft_id: u64) -> u16 {
-    let (member, generation) = split_raft_id(raft_id);
-    u16::try_from(member.0).map_or(u16::MAX, |member| identity(member, generation))
 }
 
 impl Inner {

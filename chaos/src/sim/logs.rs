@@ -8,10 +8,9 @@ use tracing::span::{Attributes, Id, Record};
 use tracing::{Event, Level, Metadata, Subscriber, level_filters::LevelFilter};
 
 use super::collector::Collector;
-use super::disk_recorder::identity_of;
 use super::process::SimulatedProcess;
 use super::sampler::numbered;
-use crate::history::{AttemptName, AttemptStep, Ballot, Claim, Membership, What};
+use crate::history::{AttemptName, AttemptStep, Ballot, Claim, Membership, What, identity_of};
 
 /// Logged by a queen when it becomes leader.
 const LEADS: &str = "became leader";

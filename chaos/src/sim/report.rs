@@ -1,8 +1,5 @@
 //! Statistics of simulated runs, and the check that they covered every fault and every pair of features.
 
-mod flows;
-mod resources;
-
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::time::Duration;
@@ -10,35 +7,16 @@ use std::time::Duration;
 use super::features::{Feature, Features, Pairs};
 use super::run::Finished;
 use super::world::{MODEL_SLOTS, PREFETCH};
-use crate::history::{
-    Evidence, FaultKind, ForagerSeen, Goal, Line, LineKind, ObjectEvent, Tool, What, When, WorkflowEvent,
-    WorkflowHistory,
+use crate::history::{Evidence, FaultKind, ForagerSeen, Goal, Line, LineKind, Tool, What, WorkflowHistory};
+use crate::work::counts::{
+    FEATURES, FILE_EVENTS, FLOW_EVENTS, RESOURCE_EVENTS, features, file_events, flow_events, resource_events,
 };
-use flows::{FLOW_EVENTS, flow_events};
-use resources::{RESOURCE_EVENTS, resource_events};
 
 /// The minimum number of seeds for the fault coverage check. With fewer, a kind may be missing by chance.
 const ENOUGH_SEEDS: u64 = 50;
 
 /// The minimum number of seeds for the pair coverage check. The rarest pairs occur in about 1 % of the seeds.
 const ENOUGH_SEEDS_FOR_PAIRS: u64 = 1_000;
-
-const FEATURES: [&str; 11] = [
-    "expansions",
-    "empty lists",
-    "handlers run",
-    "handlers skipped",
-    "expired nodes",
-    "retries",
-    "with from",
-    "confirmed",
-    "after a cancel",
-    "revisions",
-    "revisions that kept a result",
-];
-
-const FILE_EVENTS: [&str; 6] =
-    ["committed outputs", "starts with inputs", "downloads", "deleted graphs", "deleted objects", "late writes"];
 
 /// The features whose use is shown by a recorded liveness goal, each with that goal.
 const GOALS: [(Goal, Feature); 6] = [
@@ -247,54 +225,6 @@ fn has_automatic_prefetch(forager: &ForagerSeen) -> bool {
 /// Whether a forager with a fixed prefetch holds more attempts than it can run.
 fn has_prefetched(forager: &ForagerSeen) -> bool {
     forager.prefetch == PREFETCH && (forager.open > forager.slots || forager.open_model > MODEL_SLOTS)
-}
-
-/// Counts the finished runs in which each of [`FEATURES`] occurred.
-fn features(evidence: &Evidence) -> [usize; FEATURES.len()] {
-    let mut counts = [0; FEATURES.len()];
-    for (id, workflow) in &evidence.workflows {
-        let mut previous = None;
-        for (position, run) in workflow.runs.iter().enumerate() {
-            let Some((_, end)) = &run.end else { continue };
-            let lines =
-                evidence.ledger.iter().filter(|line| line.graph == *id && workflow.run_at(line.fence) == position);
-            let mut ran = lines.filter_map(|line| workflow.submitted().step(&line.node));
-            let occurred = [
-                ran.clone().any(|step| step.for_each.is_some()),
-                end.results.values().any(|result| result.as_array().is_some_and(Vec::is_empty)),
-                ran.any(|step| step.when != When::Success),
-                end.state != "cancelled" && end.instances_of("alert").any(|alert| alert.state == "skipped"),
-                end.instances.iter().any(|instance| instance.state == "expired"),
-                position > 0,
-                run.from.is_some(),
-                run.confirmed,
-                previous.replace(end.state.as_str()) == Some("cancelled"),
-                run.is_revised,
-                run.is_revised
-                    && end
-                        .results
-                        .values()
-                        .filter_map(|it| it["fence"].as_u64())
-                        .any(|it| workflow.run_at(it) < position),
-            ];
-            counts.iter_mut().zip(occurred).for_each(|(count, occurred)| *count += usize::from(occurred));
-        }
-    }
-    counts
-}
-
-/// Counts each of [`FILE_EVENTS`].
-fn file_events(evidence: &Evidence) -> [usize; FILE_EVENTS.len()] {
-    let count = |wanted: fn(&What) -> bool| evidence.records.iter().filter(|record| wanted(&record.what)).count();
-    let placed = evidence.ledger.iter().filter_map(|line| line.files.as_ref());
-    [
-        count(|what| matches!(what, What::Object { event: ObjectEvent::Needed { .. } })),
-        placed.filter(|files| files.keys().any(|path| path.contains("out-"))).count(),
-        count(|what| matches!(what, What::Workflow { event: WorkflowEvent::Downloaded { .. }, .. })),
-        count(|what| matches!(what, What::Workflow { event: WorkflowEvent::Deleting, .. })),
-        count(|what| matches!(what, What::Object { event: ObjectEvent::Deleted { .. } })),
-        count(|what| matches!(what, What::Object { event: ObjectEvent::WrittenLate { .. } })),
-    ]
 }
 
 /// All faults of a run, and whether they were confirmed.

@@ -7,7 +7,6 @@ use std::time::Duration;
 use antfarm_forager::{Capacity, ForagerConfig, ForagerOptions, ProgramCall, ToolProgram};
 use antfarm_model::{FeatureLevel, Name};
 use anyhow::ensure;
-use serde_json::json;
 use tokio::time::{Instant, sleep};
 
 use super::client::submit;
@@ -18,7 +17,7 @@ use super::harness::{Harness, TIMEOUT};
 use super::plan::{Fault, FaultAction, Plan, Victim};
 use crate::history::{Call, Goal, Grant, Tool};
 use crate::random::Random;
-use crate::work::resources::{LARGE_NODE, REVISIONS, capacity, contest, default_request, gpu_ids, graph};
+use crate::work::resources::{LARGE_NODE, REVISIONS, capacity, contest, gpu_ids, graph, manifests, pipelined};
 use crate::work::{RequestOutcome, SIZED_PROGRAMS};
 
 const MAX_PAUSE_MS: u64 = 3_500;
@@ -86,9 +85,7 @@ pub(super) fn start(harness: &Harness, plan: &Plan) {
 async fn work(harness: Harness, has_bursts: bool, mut random: Random) {
     let _working = harness.begin_work();
     let client = harness.client(&harness.queen_ids(), TIMEOUT);
-    for program in &SIZED_PROGRAMS {
-        let mut manifest = program.manifest();
-        (manifest["name"], manifest["resources"]) = (program.name.into(), json!(default_request(program.name)));
+    for manifest in manifests() {
         let tool = serde_json::from_value(manifest).expect("it is a manifest");
         // Retry, because the cluster refuses this manifest below feature level 3.
         while harness.has_work() && client.define_tool(&tool).await.is_err() {
@@ -102,7 +99,7 @@ async fn work(harness: Harness, has_bursts: bool, mut random: Random) {
         submitted += 1;
         let has_limits = random.percent(25) && client.tool_definition(Tool::Paced.name()).await.is_ok();
         let graph = if has_bursts && random.percent(30) {
-            super::bursts::pipelined(format!("pipelined-{submitted}"), submitted.is_multiple_of(2))
+            pipelined(format!("pipelined-{submitted}"), submitted.is_multiple_of(2))
         } else {
             graph(format!("sized-{submitted}"), has_limits, &mut random)
         };

@@ -1,6 +1,5 @@
 //! The contents of the workload's bundles and outputs.
 
-use std::hash::{DefaultHasher, Hasher};
 use std::sync::LazyLock;
 
 use antfarm_client::api::FileKind;
@@ -17,8 +16,8 @@ const DATA_BYTES: [usize; 4] = [0, 100, 3_000, 140 << 10];
 /// The number of different bundles.
 pub(crate) const BUNDLES: usize = DATA_BYTES.len();
 
-/// A longer file is recorded by its length and hash.
-const MAX_RECORDED_BYTES: usize = 100;
+/// A longer file is recorded by its length and SHA-256.
+pub(crate) const MAX_RECORDED_BYTES: usize = 100;
 
 static ARCHIVES: LazyLock<Vec<(ContentDigest, Bytes)>> =
     LazyLock::new(|| (0..BUNDLES).map(|bundle| pack(bundle).expect("a temporary directory is writable")).collect());
@@ -77,9 +76,7 @@ pub(crate) fn summary(bytes: &[u8]) -> String {
     if bytes.len() <= MAX_RECORDED_BYTES {
         return String::from_utf8_lossy(bytes).into_owned();
     }
-    let mut hash = DefaultHasher::new();
-    hash.write(bytes);
-    format!("{} bytes with the hash {:016x}", bytes.len(), hash.finish())
+    format!("{} bytes with the hash {}", bytes.len(), antfarm_files::bundle_digest(bytes))
 }
 
 fn bundle_contents(bundle: usize) -> [(&'static str, Vec<u8>); 2] {

@@ -44,7 +44,7 @@ pub(crate) const SIZED_PROGRAMS: [Program; 2] =
     [program("train", "cpu", "guarded", 3), program("infer", "io", "idempotent", 12)];
 
 /// The programs that are no declared tool, and that only nodes with `run` start.
-const SUBMITTED_PROGRAMS: [Program; 1] = [program("instant", "cpu", "guarded", 0)];
+pub(crate) const SUBMITTED_PROGRAMS: [Program; 1] = [program("instant", "cpu", "guarded", 0)];
 
 impl Program {
     /// Looks up a program in all lists.

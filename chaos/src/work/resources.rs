@@ -3,8 +3,8 @@
 use antfarm_model::Resources;
 use serde_json::{Value, json};
 
-use super::limits;
 use super::workflows::choose;
+use super::{SIZED_PROGRAMS, limits};
 use crate::history::{Action, GraphSpec, NodeSpec, RunMode, Tool, Workflow};
 use crate::random::Random;
 
@@ -44,6 +44,15 @@ pub(crate) fn default_request(tool: &str) -> Resources {
         "infer" => amounts(json!({"cpus": 0.5, "gpus": 1})),
         _ => Resources::default(),
     }
+}
+
+/// The manifests of the tools that have `resources`.
+pub(crate) fn manifests() -> [Value; 2] {
+    SIZED_PROGRAMS.map(|program| {
+        let mut manifest = program.manifest();
+        (manifest["name"], manifest["resources"]) = (program.name.into(), json!(default_request(program.name)));
+        manifest
+    })
 }
 
 /// A node's own amounts, which may be none. A zero removes an amount of the manifest.
@@ -97,6 +106,14 @@ pub(crate) fn contest(id: String) -> GraphSpec {
     };
     let small = NodeSpec { count: Some(24), ..node("small", SMALL_TASK_MS, &[], 1) };
     GraphSpec::new(id, vec![node("gate", SMALL_TASK_MS / 2, &[], 1), node(LARGE_NODE, 50, &["gate"], 2), small])
+}
+
+/// Attempts that are short enough to wait in a keeper, where some get stuck behind slow ones.
+pub(crate) fn pipelined(id: String, is_persistent: bool) -> GraphSpec {
+    let nodes = [("a", Tool::Instant, 300), ("b", Tool::Compute, 30), ("c", Tool::Instant, 40)];
+    let run = Some(if is_persistent { RunMode::Persistent } else { RunMode::PerAttempt });
+    let array = |(id, tool, count)| NodeSpec { count: Some(count), run, ..NodeSpec::new(id, tool, &[]) };
+    GraphSpec::new(id, nodes.map(array).into())
 }
 
 /// Gives requests to the programs of a workflow and its sub-graphs.

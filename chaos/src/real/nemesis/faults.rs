@@ -3,8 +3,8 @@
 
 use super::injection::{Confirmation, Injection};
 use super::{
-    clock, connections, cpu, damage, disk_failure, kill, link, membership, partition, power, rollback, settings, stop,
-    sync,
+    clock, connections, cpu, damage, disk_failure, kill, link, membership, partition, power, repair, rollback,
+    settings, stop, store, sync,
 };
 use crate::history::FaultKind as Kind;
 use crate::real::capability::Capability;
@@ -19,6 +19,13 @@ pub(in crate::real) struct Fault {
     pub(super) overlap: Overlap,
     /// Applies the fault, keeps it active for its duration, and undoes it.
     pub(super) inject: fn(&mut Injection<'_>) -> Confirmation,
+}
+
+impl Fault {
+    /// Whether the fault uses up a spare queen.
+    pub(in crate::real) fn takes_spare(&self) -> bool {
+        [Kind::Membership, Kind::DeadVoter].contains(&self.kind)
+    }
 }
 
 /// A fault's category. Only a network fault and a process fault may be active together.
@@ -78,3 +85,14 @@ pub(in crate::real) const STARVE: Fault =
 pub(in crate::real) const REPLACE: Fault = fault("replace", Kind::Membership, &[], Never, membership::replace);
 pub(in crate::real) const RECONFIGURE: Fault =
     fault("reconfigure", Kind::Reconfiguration, &[], Never, settings::reconfigure);
+pub(in crate::real) const WIPE: Fault = fault("wipe", Kind::LostDisk, &[], Never, repair::wipe);
+pub(in crate::real) const KILL_VOTER: Fault = fault("kill for good", Kind::DeadVoter, &[], Never, repair::kill_voter);
+pub(in crate::real) const HANG_STORE: Fault =
+    fault("stop", Kind::StoreOutage, &[Capability::S3Server], Process, store::hang);
+pub(in crate::real) const REFUSE_STORE: Fault = fault(
+    "reset connections to",
+    Kind::StoreOutage,
+    &[Capability::S3Server, Capability::Hosts],
+    Network,
+    store::refuse,
+);

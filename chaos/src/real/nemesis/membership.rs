@@ -73,7 +73,8 @@ fn await_voters(injection: &mut Injection<'_>, members: Vec<u16>) -> Option<u64>
             Ok(highest.max(status["commit_index"].as_u64().context("the status lacks commit_index")?))
         })
     })?;
-    for queen in &expected {
+    // With repairs, the logs give the exact configurations.
+    for queen in expected.iter().filter(|_| !cluster.setup.repairs) {
         let membership = Membership { index, voters: vec![expected.clone()] };
         injection.records.write(What::Members { queen: *queen, membership });
     }

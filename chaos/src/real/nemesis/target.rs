@@ -2,6 +2,7 @@
 
 use crate::random::Random;
 use crate::real::cluster::{Cluster, queen_name};
+use crate::real::store::STORE;
 
 /// The processes that a fault hits. While there is no leader, a random queen is targeted instead.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -17,6 +18,8 @@ pub(in crate::real) enum Target {
     Forager,
     ForagerAndLeader,
     AllForagers,
+    /// The S3 server.
+    Store,
 }
 
 impl Target {
@@ -40,6 +43,7 @@ impl Target {
             Self::Forager => foragers[..1].to_vec(),
             Self::ForagerAndLeader => vec![foragers[0].clone(), queens[0].clone()],
             Self::AllForagers => foragers,
+            Self::Store => vec![STORE.to_owned()],
         }
     }
 }

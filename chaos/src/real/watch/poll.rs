@@ -35,7 +35,8 @@ pub(in crate::real) fn poll(harness: &Harness<'_>, queen: u16) {
             let stable_from = || harness.voters_stable_from.load(Ordering::Acquire);
             let (before, cluster) = (stable_from(), position(harness, queen, &mut records));
             let is_stable = |cluster: &Value| cluster["applied_index"].as_u64() >= Some(before.max(stable_from()));
-            if let Some(cluster) = cluster.filter(is_stable) {
+            // With repairs, the logs give the exact configurations.
+            if let Some(cluster) = cluster.filter(is_stable).filter(|_| !harness.cluster.setup.repairs) {
                 members(queen, &cluster, &mut voters, &mut records);
             }
             foragers(harness, queen, &mut records);

@@ -2,7 +2,7 @@
 
 use crate::history::{Call, Condition, Evidence, Outcome, When, path_of};
 
-pub(super) const FLOW_EVENTS: [&str; 12] = [
+pub(crate) const FLOW_EVENTS: [&str; 12] = [
     "true conditions",
     "skipped branches joined",
     "joins skipped with their branches",
@@ -18,7 +18,7 @@ pub(super) const FLOW_EVENTS: [&str; 12] = [
 ];
 
 /// Counts each of [`FLOW_EVENTS`]: all but the last as instances at the end of a run.
-pub(super) fn flow_events(evidence: &Evidence) -> [usize; FLOW_EVENTS.len()] {
+pub(crate) fn flow_events(evidence: &Evidence) -> [usize; FLOW_EVENTS.len()] {
     let mut counts = [0; FLOW_EVENTS.len()];
     for workflow in evidence.workflows.values().filter(|workflow| workflow.submitted().flow.is_some()) {
         for (end, one) in workflow.ends().flat_map(|end| end.instances.iter().map(move |one| (end, one))) {

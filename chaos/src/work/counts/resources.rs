@@ -2,11 +2,11 @@
 
 use crate::history::{Evidence, GrantedStart};
 
-pub(super) const RESOURCE_EVENTS: [&str; 4] =
+pub(crate) const RESOURCE_EVENTS: [&str; 4] =
     ["assignments", "beside a reservation", "starts with GPUs", "beside GPUs held across a restart"];
 
 /// Counts each of [`RESOURCE_EVENTS`].
-pub(super) fn resource_events(evidence: &Evidence) -> [usize; RESOURCE_EVENTS.len()] {
+pub(crate) fn resource_events(evidence: &Evidence) -> [usize; RESOURCE_EVENTS.len()] {
     let starts = evidence.granted_starts();
     let with_gpus = starts.iter().filter(|start| !start.grant.gpus.is_empty());
     let meets_survivor = |start: &&GrantedStart<'_>| {

@@ -106,7 +106,7 @@ pub(crate) struct RealArguments {
 impl RealArguments {
     fn setup(&self, scenario: &Scenario, workload: Option<Workload>, seed: u64) -> Setup {
         let drawn = Setup::draw(seed);
-        let default = if scenario.name == scenario::random().name { drawn } else { scenario.setup() };
+        let default = if scenario.is_random() { drawn } else { scenario.setup() };
         Setup {
             queens: self.queens.unwrap_or(default.queens),
             engine: self.engine.unwrap_or(default.engine),

@@ -91,8 +91,8 @@ mod tests {
                 }
             })
         };
-        assert!(super::check(&with_epochs([0, 1])).is_ok());
-        assert_violates("S2", &with_epochs([1, 0]));
+        assert!(super::check(&with_epochs([1, 2])).is_ok());
+        assert_violates("S2", &with_epochs([2, 1]));
     }
 
     #[test]

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::occurrence::occurrences;
-use crate::history::{Evidence, FaultKind, Line, LineKind, ObjectEvent, What, Workload, split_identity};
+use crate::history::{Evidence, FaultKind, Line, LineKind, ObjectEvent, Success, What, Workload, split_identity};
 use crate::work::counts::{
     FEATURES, FILE_EVENTS, FLOW_EVENTS, RESOURCE_EVENTS, features, file_events, flow_events, resource_events,
 };
@@ -28,7 +28,7 @@ pub(super) fn required(workload: Workload) -> &'static [(&'static str, &'static 
             ("S46", "tolerated failures"),
             ("S47", "approvals"),
             ("S47", "rejections"),
-            ("S48", "clean-ups after a cancel"),
+            ("S48", "clean-ups started by a cancel"),
         ],
         Workload::Resources => {
             &[("S49", "requests beside another"), ("S50", "starts with GPUs"), ("S50", "GPUs beside other GPUs")]
@@ -94,6 +94,7 @@ fn events(evidence: &Evidence) -> BTreeMap<&'static str, usize> {
         ("successes with files", successes.filter(is_checked).count()),
         ("requests beside another", shared(&|line| !evidence.request(&line.graph, &line.node).is_empty())),
         ("GPUs beside other GPUs", shared(&|line| line.grant.as_ref().is_some_and(|grant| !grant.gpus.is_empty()))),
+        ("clean-ups started by a cancel", cleanups(evidence)),
         ("attempts accepted beyond the slots", accepted_beyond_slots(evidence)),
     ];
     own.into_iter()
@@ -102,6 +103,18 @@ fn events(evidence: &Evidence) -> BTreeMap<&'static str, usize> {
         .chain(FLOW_EVENTS.into_iter().zip(flow_events(evidence)))
         .chain(RESOURCE_EVENTS.into_iter().zip(resource_events(evidence)))
         .collect()
+}
+
+/// The acknowledged cancels with clean-up after which a `when: always` program was assigned in the same run.
+fn cleanups(evidence: &Evidence) -> usize {
+    let cleans_up = |cancel: &Success<'_>| {
+        let Some((graph, true)) = evidence.cancellation(&cancel.op.call) else { return false };
+        let Some(workflow) = evidence.workflows.get(graph) else { return false };
+        let end = workflow.ends().find(|end| cancel.index <= end.index).filter(|end| end.state == "cancelled");
+        let mut lines = evidence.ledger.iter().filter(|line| line.graph == graph && workflow.is_cleanup(&line.node));
+        end.is_some_and(|end| lines.any(|line| (cancel.index..=end.index).contains(&line.fence)))
+    };
+    evidence.succeeded().filter(cleans_up).count()
 }
 
 /// The attempts that became `running` on a forager with more such attempts than slots. Only the keeper's queue shows

@@ -89,6 +89,12 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         source: Source::Others(is_basic_fault_of_queens),
         in_pairs: true,
     },
+    Scenario {
+        name: "random-no-cgroups",
+        about: "like random, but without cpu-starvation, so that it creates no cgroup",
+        source: Source::Others(|one| one.fault.kind != FaultKind::CpuStarvation),
+        in_pairs: true,
+    },
     Scenario { name: "random", about: "all faults, sometimes two at a time", source: Source::Others(|_| true), in_pairs: true },
 ];
 
@@ -140,6 +146,11 @@ impl Scenario {
         self.possible_faults().iter().flat_map(|one| one.fault.capabilities).copied().collect()
     }
 
+    /// Whether the seed decides the cluster and the workload, because the scenario has faults for all of them.
+    pub(super) fn is_random(&self) -> bool {
+        self.name.starts_with(random().name)
+    }
+
     /// The default cluster for a scenario that is not random.
     pub(super) fn setup(&self) -> Setup {
         let has = |kind| self.targeted_faults().iter().any(|one| one.fault.kind == kind);
@@ -170,12 +181,12 @@ mod tests {
     #[test]
     fn only_scenarios_that_freeze_a_forager_make_tools_check_their_fences() {
         let guarded: Vec<&str> = SCENARIOS.iter().filter(|one| one.needs_guard()).map(|one| one.name).collect();
-        assert_eq!(guarded, ["forager-stopped", "cpu-starvation", "random"]);
+        assert_eq!(guarded, ["forager-stopped", "cpu-starvation", "random-no-cgroups", "random"]);
     }
 
     #[test]
     fn the_default_cluster_of_a_scenario_allows_all_its_faults() {
-        for scenario in SCENARIOS.iter().filter(|one| one.name != random().name) {
+        for scenario in SCENARIOS.iter().filter(|one| !one.is_random()) {
             let is_allowed = |one: &TargetedFault| scenario.setup().allows(one.fault.kind);
             assert!(scenario.targeted_faults().iter().all(is_allowed), "{}", scenario.name);
         }

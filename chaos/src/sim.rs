@@ -40,6 +40,8 @@ mod panics;
 mod plan;
 mod process;
 mod programs;
+#[cfg(test)]
+mod regressions;
 mod repairs;
 mod report;
 pub(crate) mod requests;

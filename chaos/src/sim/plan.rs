@@ -220,7 +220,7 @@ impl Plan {
     }
 
     /// The seed's plan without the features that change a daemon's configuration or replace the cluster. It has no
-    /// flows, lasting faults or revisions either, so that regression seeds keep their load.
+    /// flows, lasting faults or revisions either.
     pub(super) fn with_fixed_settings(seed: u64) -> Self {
         let features = Features::draw(seed).without(RECONFIGURING).without(DISASTERS);
         Self::with_features(seed, features.without([Feature::Flows, Feature::HalfBroken, Feature::Revisions]))

@@ -5,6 +5,8 @@
 
 mod calls;
 mod model;
+#[cfg(test)]
+mod regressions;
 mod relay;
 mod search;
 
@@ -216,15 +218,5 @@ mod tests {
     #[test]
     fn every_state_changing_route_is_linearizable_with_late_and_repeated_requests() {
         run_seeds(0..12).expect("seeds 0 to 11");
-    }
-
-    #[test]
-    fn a_successful_member_addition_is_not_reported_as_refused_if_the_member_is_removed_at_once() {
-        run_seeds(50..51).expect("seed 50");
-    }
-
-    #[test]
-    fn below_feature_level_3_a_retry_reported_as_a_no_op_never_takes_effect_later() {
-        run_seeds(56..57).expect("seed 56");
     }
 }

@@ -34,6 +34,9 @@ pub(super) const ENTRIES_KEPT: u64 = 16;
 const LARGE_NODES: usize = 24;
 const LARGE_NODE_BYTES: usize = 50_000;
 
+/// The supported limits of the delay in ms, the nanoseconds per byte, the loss per mille and the sync time in ms.
+const LIMITS: [u64; 4] = [75, 1_600, 10, 250];
+
 /// The link and disk speeds of a slow run.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Conditions {
@@ -62,11 +65,20 @@ impl Conditions {
             _ => limit,
         };
         Self {
-            link: Shape { delay_ms: up_to(75), nanos_per_byte: up_to(1_600), lost_per_mille: up_to(10) },
-            sync_ms: up_to(250),
+            link: Shape {
+                delay_ms: up_to(LIMITS[0]),
+                nanos_per_byte: up_to(LIMITS[1]),
+                lost_per_mille: up_to(LIMITS[2]),
+            },
+            sync_ms: up_to(LIMITS[3]),
             from_start: random.percent(33),
             failure: [Failure::Kill, Failure::Pause, Failure::Isolate][random.pick(3).unwrap_or(0)],
         }
+    }
+
+    #[cfg(test)]
+    pub(super) fn is_at_every_limit(self) -> bool {
+        [self.link.delay_ms, self.link.nanos_per_byte, self.link.lost_per_mille, self.sync_ms] == LIMITS
     }
 
     /// Slows down every link and every queen's log.

@@ -1,4 +1,4 @@
-//! Tests of the simulator itself: determinism, fault models and regression seeds.
+//! Tests of the simulator itself: determinism and fault models.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -60,7 +60,9 @@ fn same_seed_gives_an_identical_trace() {
 
 #[test]
 fn slow_links_and_disks_at_the_supported_limits_violate_no_property() {
-    assert_sound(&Plan::slow(8), "this seed bootstraps with every condition at its supported limit");
+    let mut plans = (0..1_000).map(Plan::slow);
+    let plan = plans.find(|plan| plan.slow.is_some_and(|slow| slow.from_start && slow.is_at_every_limit()));
+    assert_sound(&plan.expect("some seed draws them"), "it bootstraps with every condition at its supported limit");
 }
 
 #[test]
@@ -164,46 +166,6 @@ fn clock_skew_beyond_the_declared_bound_violates_s26_or_l2() {
         let is_of_time = |what: &String| what.starts_with("S26") || what.starts_with("L2");
         assert!(violated.what.iter().any(is_of_time), "{:?}", violated.what);
     }
-}
-
-/// Regression seeds, each with the faults that reproduced its violation.
-const REGRESSION_SEEDS: [(u64, &[u64]); 12] = [
-    // S14: a queen reported a commit index below its applied index.
-    (43, &[]),
-    // L1: a queen kept running after its disk failed while it saved metadata.
-    (98, &[4, 7, 10]),
-    // L4: a duplicate registration left a connected forager suspect until the next election.
-    (507, &[0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 15, 16, 17, 21, 23, 25, 26, 27, 28, 32, 33, 34, 35, 36]),
-    // L7: a supposedly isolated leader could still reach two newly added voters.
-    (206_177, &[4, 5, 6, 7, 11, 15, 16, 17, 18, 29]),
-    // S16: a follower skipped an unneeded snapshot, and its leader then treated the follower's unsynced entries as
-    // durable.
-    (300_173, &[1, 2]),
-    // S1: a queen that had voted for another leader reported its old leadership with the epoch of that vote.
-    (307_872, &[3, 4, 5, 10, 11, 12, 13, 15, 16, 17, 18, 19, 21, 22, 23, 24, 25, 28, 29, 30, 31, 32, 33, 36, 37, 41]),
-    // L9: five queens elected no leader for as long as the network lost messages.
-    (502_829, &[1]),
-    // S4: a paused forager resumed while its machine, and so its keeper, was still suspended.
-    (900_759, &[0, 3, 4, 5, 6]),
-    (902_862, &[0, 3, 6]),
-    // S17: a leader sent an assignment between the failure of its disk and its exit.
-    (907_620, &[0, 1, 2, 5, 7, 8, 11, 25]),
-    // L7: a killed forager could register only eleven seconds later, because the cluster had no leader until then.
-    (908_341, &[3, 6, 7, 8, 21, 24]),
-    // L7: a forager waited five seconds for the answer to its hello from a queen that had lost power.
-    (1_048, &[0]),
-];
-
-#[test]
-fn regression_seeds_have_no_violations() {
-    for (seed, faults) in REGRESSION_SEEDS {
-        assert_sound(&Plan::with_fixed_settings(seed).only(faults), &format!("seed {seed} is mended"));
-    }
-}
-
-#[test]
-fn a_leader_that_is_about_to_hand_over_does_not_lose_a_live_forager() {
-    assert_sound(&Plan::with_features(958, Features::draw(958).without([Feature::Revisions])), "seed 958 is mended");
 }
 
 #[test]

@@ -39,7 +39,12 @@ impl Violated {
 
 /// Runs a plan and checks its history.
 pub(super) fn judge(plan: &Plan) -> Verdict {
-    let violated = |what: Vec<String>, trace| Verdict::Violated(Box::new(Violated { plan: plan.clone(), what, trace }));
+    run_checked(plan).map_or_else(Verdict::Violated, |finished| Verdict::Sound(Box::new(Report::of(&finished))))
+}
+
+/// Runs a plan, and returns the run if it violates no property.
+pub(super) fn run_checked(plan: &Plan) -> Result<Finished, Box<Violated>> {
+    let violated = |what: Vec<String>, trace| Err(Box::new(Violated { plan: plan.clone(), what, trace }));
     panics::start_collecting(plan.seed);
     let ran = run(plan);
     let panics = panics::take();
@@ -48,11 +53,7 @@ pub(super) fn judge(plan: &Plan) -> Verdict {
         Ok(finished) => {
             let panics = panics.into_iter().map(|panic| format!("P0 no crash is violated: a task panicked: {panic}"));
             let what: Vec<String> = panics.chain(violation_messages(&finished)).collect();
-            if what.is_empty() {
-                Verdict::Sound(Box::new(Report::of(&finished)))
-            } else {
-                violated(what, finished.trace)
-            }
+            if what.is_empty() { Ok(finished) } else { violated(what, finished.trace) }
         }
     }
 }

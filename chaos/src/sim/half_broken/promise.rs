@@ -185,7 +185,14 @@ impl<'a> Cluster<'a> {
 
 #[cfg(test)]
 mod tests {
+    use std::collections::BTreeMap;
+
+    use antfarm_scheduler::State;
+
     use super::*;
+    use crate::history::What;
+    use crate::sim::regressions::assert_scenario_is_sound;
+    use crate::sim::run::Finished;
 
     #[test]
     fn work_continues_through_each_lasting_fault_and_some_mixes() {
@@ -199,17 +206,65 @@ mod tests {
             Lasting::Drops(Port::Any, Direction::Out, Peers::OneForager, Size::Any),
             Lasting::Drops(Port::OwnHttp, Direction::In, Peers::OneQueen, Size::Large),
         ];
-        for seed in 0..6 {
-            let result = run_script(&plan(seed, &faults), async |harness, plan, _| {
+        let run = |seed| {
+            run_script(&plan(seed, &faults), async |harness, plan, _| {
                 let (mut cluster, mut active) = (Cluster::start(harness, plan).await?, Active::default());
                 for fault in faults {
                     active.add(harness, cluster.queen(true)?, fault);
                 }
                 cluster.work_for(time_to_notice(faults[0], true)).await?;
                 cluster.check_no_restart().await
-            });
-            result.unwrap_or_else(|error| panic!("seed {seed}: {error:#}"));
+            })
+            .map_err(|error| format!("{error:#}"))
+        };
+        // Which tunnel a forager tries first depends on the seed, so several must have one.
+        for first in 0..6 {
+            assert_scenario_is_sound((first..24).step_by(6), run, |run| run.trace.contains("using a tunnel"));
         }
+    }
+
+    #[test]
+    fn a_leader_that_is_about_to_hand_over_does_not_lose_a_live_forager() {
+        let run = |seed| {
+            run_script(&Plan { has_default_lease: false, ..plan(seed, &[]) }, async |harness, plan, _| {
+                let (cluster, mut active) = (Cluster::start(harness, plan).await?, Active::default());
+                // A fault of all queens uses up half of the lease, so that a handover for the next one comes too late.
+                let leader = cluster.queen(true)?;
+                for queen in harness.queens() {
+                    active.add(harness, queen, Lasting::Drops(Port::Any, Direction::Both, Peers::Foragers, Size::Any));
+                }
+                sleep(Duration::from_millis(1_400 + 50 * seed)).await;
+                active.heal(harness);
+                Active::default().add(
+                    harness,
+                    leader,
+                    Lasting::Drops(Port::OwnHttp, Direction::In, Peers::All, Size::Any),
+                );
+                for _ in 0..800 {
+                    sleep(Duration::from_millis(10)).await;
+                    let has_lost = |state: &State| state.foragers().any(|forager| forager.lost);
+                    ensure!(
+                        leader.with_queen(|queen, _| queen.read(has_lost)) == Some(false),
+                        "a live forager is lost"
+                    );
+                }
+                Ok(())
+            })
+            .map_err(|error| format!("{error:#}"))
+        };
+        assert_scenario_is_sound(0..6, run, hands_over_after_a_lease_has_ended);
+    }
+
+    fn hands_over_after_a_lease_has_ended(run: &Finished) -> bool {
+        let handovers = run.trace.lines().filter(|line| line.contains("handing over leadership"));
+        handovers.filter_map(|line| line.split_whitespace().next()?.parse::<u64>().ok()).any(|at_ms| {
+            let before = run.evidence.records.iter().take_while(|record| record.at_us < at_ms * 1_000);
+            let leases = before.filter_map(|record| {
+                let What::Granted { forager, until_us, .. } = &record.what else { return None };
+                Some((forager, *until_us))
+            });
+            leases.collect::<BTreeMap<_, _>>().values().any(|until_us| *until_us < at_ms * 1_000)
+        })
     }
 
     #[test]

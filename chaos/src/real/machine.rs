@@ -3,6 +3,7 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use anyhow::Context;
 
@@ -15,7 +16,7 @@ use crate::crash_states::Volume;
 /// The disk and wall clock of a queen, which outlast restarts of its process.
 pub(super) struct Machine {
     pub(super) data: PathBuf,
-    volume: Option<Volume>,
+    volume: Mutex<Option<Arc<Volume>>>,
     disk: Option<SlowDisk>,
     clock: Option<WallClock>,
 }
@@ -23,8 +24,9 @@ pub(super) struct Machine {
 impl Machine {
     pub(super) fn new(folder: &Path, name: &str, capabilities: &[Capability]) -> anyhow::Result<Self> {
         let data = folder.join(name);
+        let volume = capabilities.contains(&Capability::Fuse).then(|| Volume::mount(&data)).transpose()?;
         Ok(Self {
-            volume: capabilities.contains(&Capability::Fuse).then(|| Volume::mount(&data)).transpose()?,
+            volume: Mutex::new(volume.map(Arc::new)),
             disk: capabilities.contains(&Capability::SyncDelay).then(|| SlowDisk::build(folder, name)).transpose()?,
             clock: capabilities
                 .contains(&Capability::ClockOffset)
@@ -43,8 +45,23 @@ impl Machine {
         }
     }
 
-    pub(super) fn volume(&self) -> anyhow::Result<&Volume> {
-        self.volume.as_ref().context("this run mounts no volumes")
+    pub(super) fn volume(&self) -> anyhow::Result<Arc<Volume>> {
+        self.mounted().clone().context("this run mounts no volumes")
+    }
+
+    /// Gives a stopped queen an empty disk.
+    pub(super) fn replace_disk(&self) -> anyhow::Result<()> {
+        let mut mounted = self.mounted();
+        if mounted.take().is_some() {
+            *mounted = Some(Arc::new(Volume::mount(&self.data)?));
+        } else {
+            fs::remove_dir_all(&self.data)?;
+        }
+        Ok(())
+    }
+
+    fn mounted(&self) -> MutexGuard<'_, Option<Arc<Volume>>> {
+        self.volume.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     pub(super) fn disk(&self) -> anyhow::Result<&SlowDisk> {
@@ -56,8 +73,8 @@ impl Machine {
     }
 
     /// Replaces the volume by an ordinary directory, so that the data of a failed run can be examined.
-    fn unmount(&mut self) -> anyhow::Result<()> {
-        let Some(volume) = self.volume.take() else { return Ok(()) };
+    fn unmount(&self) -> anyhow::Result<()> {
+        let Some(volume) = self.mounted().take() else { return Ok(()) };
         let backup = Backup::read(&self.data)?;
         drop(volume);
         fs::create_dir(&self.data)?;

@@ -3,7 +3,6 @@
 //! The voters and generations that every member reports afterwards confirm the faults.
 
 use std::collections::BTreeMap;
-use std::fs::{self, File};
 use std::time::Duration;
 
 use anyhow::{Context, ensure};
@@ -32,13 +31,8 @@ pub(super) fn wipe(injection: &mut Injection<'_>) -> Confirmation {
         injection.kill(victim)?;
     }
     for victim in &victims {
-        let (queen, data) = (queen_id(victim).context("this fault is for queens")?, &cluster.machine(victim)?.data);
-        // The directory itself may be a mount point.
-        for entry in fs::read_dir(data)? {
-            let path = entry?.path();
-            if path.is_dir() { fs::remove_dir_all(path) } else { fs::remove_file(path) }?;
-        }
-        File::open(data)?.sync_all()?;
+        let queen = queen_id(victim).context("this fault is for queens")?;
+        cluster.machine(victim)?.replace_disk()?;
         injection.records.write(What::Wiped { queen, life: cluster.start_count(queen) + 1 });
         cluster.start(victim)?;
         expected.entry(queen).and_modify(|generation| *generation += 1);

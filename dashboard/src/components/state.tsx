@@ -52,12 +52,6 @@ export function isFailure(state: string): boolean {
   return state === "failed" || state === "expired";
 }
 
-/** Whether a graph has failures, and tolerates all of them. */
-export function toleratesAll({ nodes, flow }: Schemas["Graph"]): boolean {
-  const { tolerated = 0, failed_parents = 0 } = flow ?? {};
-  return tolerated > 0 && nodes.failed + nodes.expired === tolerated + failed_parents;
-}
-
 /** Counts the approvals apart from other waiting instances, and all failures as tolerated if they are. */
 export function refine(
   counts: Counts,

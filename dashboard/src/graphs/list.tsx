@@ -9,9 +9,10 @@ import { usePoll } from "../api/poll";
 import type { Schemas } from "../api/types";
 import { Empty, Loaded } from "../components/feedback";
 import { Pager, StateFilter, Table } from "../components/layout";
-import { Badge, ProgressBar, refine, toleratesAll } from "../components/state";
+import { Badge, ProgressBar } from "../components/state";
 import { count, duration, time } from "../format";
 import { link, linkWith, route } from "../router";
+import { barCounts, doneAndFailed } from "./counts";
 
 const FINAL_STATES: Schemas["GraphState"][] = ["succeeded", "failed", "cancelled", "expired"];
 const STATES: Schemas["GraphState"][] = ["running", "paused", ...FINAL_STATES];
@@ -72,14 +73,7 @@ export function Graphs({ archived = false }: { archived?: boolean }): JSX.Elemen
           {({ graphs, next }) => (
             <>
               {graphs.length > 0 ? (
-                <Table
-                  label="Graphs"
-                  headings={["Graph", "State", "Progress", ">Succeeded", ">Submitted", ">Duration"]}
-                >
-                  {graphs.map((graph) => (
-                    <Row key={graph.number} graph={graph} archived={archived} />
-                  ))}
-                </Table>
+                <GraphTable graphs={graphs} archived={archived} />
               ) : archived || search || state || after ? (
                 <Empty>
                   No graph {next == null ? "matches" : "on this page matches"}. Finished graphs are removed after the
@@ -128,16 +122,29 @@ export function Search({ label }: { label: string }): JSX.Element {
   );
 }
 
+export function GraphTable({
+  graphs,
+  archived = false,
+}: {
+  graphs: Schemas["Graph"][];
+  archived?: boolean;
+}): JSX.Element {
+  return (
+    <Table
+      label="Graphs"
+      headings={["Graph", "State", "Progress", ">Done", ">Running", ">Failed", ">Submitted", ">Duration"]}
+    >
+      {graphs.map((graph) => (
+        <Row key={graph.number} graph={graph} archived={archived} />
+      ))}
+    </Table>
+  );
+}
+
 function Row({ graph, archived }: { graph: Schemas["Graph"]; archived: boolean }): JSX.Element {
   const { id, state } = graph;
-  const nodes = refine(graph.nodes, {
-    tolerated: state === "succeeded" || toleratesAll(graph),
-    approvals: graph.flow?.approvals,
-  });
-  const others = [
-    nodes.skipped > 0 && `${count(nodes.skipped)} not needed`,
-    nodes.tolerated > 0 && `${count(nodes.tolerated)} tolerated`,
-  ].filter(Boolean);
+  const nodes = barCounts(graph);
+  const { done, failed } = doneAndFailed(graph);
   return (
     <tr>
       <th scope="row">
@@ -151,10 +158,10 @@ function Row({ graph, archived }: { graph: Schemas["Graph"]; archived: boolean }
         <ProgressBar counts={nodes} />
       </td>
       <td class="number">
-        {state === "succeeded" && others.length > 0
-          ? `${count(nodes.succeeded)} (${others.join(", ")})`
-          : `${count(nodes.succeeded)} of ${count(nodes.total)}`}
+        {count(done)} of {count(nodes.total)}
       </td>
+      <td class="number">{count(nodes.running)}</td>
+      <td class="number">{count(failed)}</td>
       <td class="number">{time(graph.submitted_at)}</td>
       <td class="number">
         <Elapsed graph={graph} />

@@ -128,7 +128,9 @@ function Tile({
       ? words(state)
       : ["bad", "warn", "mild"].includes(tone(state))
         ? `${count(counts[state])} of ${count(counts.total)} ${words(state)}`
-        : `${count(counts.succeeded)} of ${count(counts.total)} done`;
+        : state === "succeeded" && counts.skipped > 0
+          ? `${count(counts.succeeded)} done, ${count(counts.skipped)} skipped`
+          : `${count(counts.succeeded)} of ${count(counts.total)} done`;
   return (
     <a
       href={isGroup ? linkWith({ group: String(number), node: undefined }) : nodeLink(prefix + label)}

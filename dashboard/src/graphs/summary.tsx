@@ -3,9 +3,10 @@
 import type { JSX } from "preact";
 import type { Schemas } from "../api/types";
 import { Bundle } from "../components/download";
-import { isFailure, present, ProgressBar, refine, toleratesAll } from "../components/state";
-import { bytes, count, plural, time, words } from "../format";
+import { ProgressBar } from "../components/state";
+import { bytes, count, plural, time } from "../format";
 import { link, linkWith, nodeLink } from "../router";
+import { barCounts, ownFailures, shares } from "./counts";
 import { Elapsed } from "./list";
 import { Trouble } from "./trouble";
 
@@ -13,23 +14,25 @@ export function Summary({ graph }: { graph: Schemas["Graph"] }): JSX.Element {
   const { nodes, troubles = [], run = 1, submitted_by, max_parallel, masked_results } = graph;
   const { children, tolerated = 0, tolerated_failures = [], approvals = 0, pending_approvals = [] } = graph.flow ?? {};
   const revision = graph.revisions?.at(-1);
+  const unlisted = ownFailures(graph) + nodes.needs_decision - troubles.length;
   return (
     <section class="card" aria-label="Summary">
-      <ProgressBar counts={refine(nodes, { tolerated: toleratesAll(graph), approvals })} />
+      <ProgressBar counts={barCounts(graph)} />
       <p class="legend">
-        {present(refine(nodes, { approvals })).map(([state, number]) => {
-          const isTolerated = toleratesAll(graph) && isFailure(state);
-          const list =
-            state === "needs_approval"
-              ? link(["pending"], { graph: graph.id })
-              : linkWith({ view: "nodes", state, after: undefined, group: undefined, parent: undefined });
-          return (
-            <a key={state} href={list}>
-              <i data-state={isTolerated ? "tolerated" : state} /> {count(number)} {words(state)}
-              {isTolerated && " (tolerated)"}
-            </a>
-          );
-        })}
+        <strong>{plural(nodes.total, "node")}</strong>
+        {shares(graph).map(({ text, colour, state }) => (
+          <a
+            key={text}
+            href={linkWith({ view: "nodes", state, after: undefined, group: undefined, parent: undefined })}
+          >
+            <i data-state={colour} /> {text}
+          </a>
+        ))}
+        {approvals > 0 && (
+          <a href={link(["pending"], { graph: graph.id })}>
+            <i data-state="needs_approval" /> {count(approvals)} of them for approval
+          </a>
+        )}
         <span class="muted">
           Submitted {time(graph.submitted_at)}
           {submitted_by && ` by ${submitted_by}`} · <Elapsed graph={graph} />
@@ -50,6 +53,7 @@ export function Summary({ graph }: { graph: Schemas["Graph"] }): JSX.Element {
       {troubles.map((trouble) => (
         <Trouble key={trouble.id} of={trouble} />
       ))}
+      {unlisted > 0 && <p class="muted">And {count(unlisted)} more. Select a count above to list them.</p>}
       {pending_approvals.map(({ id, prompt }) => (
         <p key={id} class="callout clipped warn">
           <a href={nodeLink(id)}>{id}</a> needs approval: {prompt}

@@ -51,3 +51,16 @@ export function shortName(id: string): string {
 export function visible(name: string): string {
   return name.replace(/[\p{Cc}\p{Bidi_Control}]/gu, (character) => `\\u{${character.charCodeAt(0).toString(16)}}`);
 }
+
+/**
+ * An instance by its `for_each` item: `each[1]` becomes `each (orders)`, and `each.1.load` becomes `each (orders) › load`.
+ * An id with several indexes stays whole, because the item may belong to any of them.
+ */
+export function instanceName({ id, item }: { id: string; item?: string | null }): string {
+  if (item == null) return id;
+  // The item is JSON text, which may be cut short. A string needs no quotes unless it has escapes.
+  const value = visible(/^"([^"\\]+)"?$/.exec(item)?.[1] ?? item);
+  const [node, inner, ...deeper] = id.split(/\[\d+]$|\.\d+\./);
+  if (inner === undefined || deeper.length > 0) return `${id} (${value})`;
+  return `${node ?? ""} (${value})${inner && ` › ${inner}`}`;
+}

@@ -7,7 +7,7 @@ import type { Schemas } from "../api/types";
 import { Empty, Loaded } from "../components/feedback";
 import { Pager, StateFilter, Table } from "../components/layout";
 import { Badge, describe, refine, shownState, STATES } from "../components/state";
-import { words } from "../format";
+import { instanceName, words } from "../format";
 import { nodeLink, route } from "../router";
 
 export function Nodes({ id, everyMs, revision }: { id: string; everyMs: number; revision: string }): JSX.Element {
@@ -30,7 +30,9 @@ export function Nodes({ id, everyMs, revision }: { id: string; everyMs: number; 
                 {nodes.map((node) => (
                   <tr key={node.id}>
                     <th scope="row">
-                      <a href={nodeLink(node.id)}>{node.id}</a>
+                      <a href={nodeLink(node.id)} title={node.id}>
+                        {instanceName(node)}
+                      </a>
                     </th>
                     <td>
                       <Badge state={shownState(node)} />

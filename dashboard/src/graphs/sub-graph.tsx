@@ -4,7 +4,7 @@ import type { JSX } from "preact";
 import { api, call } from "../api/client";
 import { usePoll } from "../api/poll";
 import type { Schemas } from "../api/types";
-import { count } from "../format";
+import { count, instanceName } from "../format";
 import { linkWith } from "../router";
 import { Trouble } from "./trouble";
 
@@ -39,15 +39,15 @@ export function SubGraph({
 
 /** The path from the graph to a sub-graph. Each link selects the instance that leads back down. */
 export function Breadcrumbs({ graph, parent }: { graph: string; parent: string }): JSX.Element {
-  const { data: parents = [parent] } = usePoll(parent, () => ancestry(graph, parent), Infinity);
+  const { data: parents = [{ id: parent, name: parent }] } = usePoll(parent, () => ancestry(graph, parent), Infinity);
   return (
     <nav class="breadcrumbs" aria-label="Parents">
-      {parents.map((node, depth) => (
-        <span key={node}>
-          <a href={pictureLink(parents[depth - 1], node)}>{parents[depth - 1] ?? graph}</a> ›{" "}
+      {parents.map(({ id }, depth) => (
+        <span key={id}>
+          <a href={pictureLink(parents[depth - 1]?.id, id)}>{parents[depth - 1]?.name ?? graph}</a> ›{" "}
         </span>
       ))}
-      <strong>{parent}</strong>
+      <strong>{parents.at(-1)?.name}</strong>
     </nav>
   );
 }
@@ -61,9 +61,13 @@ function pictureLink(parent?: string, node?: string): string {
   return linkWith({ parent, node, view: undefined, group: undefined, state: undefined, after: undefined });
 }
 
-/** An instance and its parents, outermost first. Submitted ids may contain dots too, so the queen is asked. */
-async function ancestry(id: string, node: string): Promise<string[]> {
-  if (!node.includes(".")) return [node];
-  const { flow } = await call(api.GET("/v1/graphs/{id}/nodes/{node}", { params: { path: { id, node } } }));
-  return [...(flow?.parent ? await ancestry(id, flow.parent) : []), node];
+/** An instance and its parents, outermost first, each named within its own parent. Ids may contain dots too, so the queen is asked. */
+async function ancestry(graph: string, id: string): Promise<{ id: string; name: string; item?: string | null }[]> {
+  const params = { path: { id: graph, node: id } };
+  const { flow, index, item } = await call(api.GET("/v1/graphs/{id}/nodes/{node}", { params }));
+  const parent = flow?.parent ?? undefined;
+  const [local, parents] = [id.slice(prefixOf(parent).length), parent ? await ancestry(graph, parent) : []];
+  // A node without `for_each` has its parent's item.
+  const isOwn = index != null && item !== parents.at(-1)?.item;
+  return [...parents, { id, item, name: isOwn ? instanceName({ id: local, item }) : local }];
 }

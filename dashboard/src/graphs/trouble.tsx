@@ -4,19 +4,25 @@ import type { JSX } from "preact";
 import type { Schemas } from "../api/types";
 import { Message } from "../components/feedback";
 import { tone } from "../components/state";
-import { words } from "../format";
+import { instanceName, words } from "../format";
 import { nodeLink } from "../router";
 
 export function Trouble({
-  of: { id, state, reason, cause = reason, forager },
+  of: { id, item, state, reason, cause = reason, forager },
   isTolerated = false,
+  href,
 }: {
   of: Schemas["TroubleView"];
   isTolerated?: boolean;
+  /** Where the name leads, if the instance's graph is not the open one. */
+  href?: string;
 }): JSX.Element {
   return (
     <p class={`callout clipped ${tone(isTolerated ? "tolerated" : state)}`}>
-      <a href={nodeLink(id)}>{id}</a> {words(state)}
+      <a href={href ?? nodeLink(id)} title={id}>
+        {instanceName({ id, item })}
+      </a>{" "}
+      {words(state)}
       {isTolerated && " (tolerated)"}
       {forager && ` on ${forager}`}
       {cause && <Message text={`: ${cause}`} />}

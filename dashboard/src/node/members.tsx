@@ -8,7 +8,7 @@ import type { Counts, InstanceState, Schemas } from "../api/types";
 import { field } from "../components/action";
 import { Empty, Loaded } from "../components/feedback";
 import { Badge, describe, present, ProgressBar, refine, shownState, STATES } from "../components/state";
-import { count, words } from "../format";
+import { count, instanceName, words } from "../format";
 import { countsOf, stateOf, URGENCY, type Box, type NodeProgress } from "../graphs/grouping";
 import { nodeLink } from "../router";
 import { Panel } from "./panel";
@@ -102,7 +102,7 @@ export function Instances({
       <Loaded from={page}>
         {({ nodes }) => (
           <Members
-            members={nodes.filter((one) => one.node === node).map((one) => ({ id: one.id, state: shownState(one) }))}
+            members={nodes.filter((one) => one.node === node).map((one) => ({ ...one, state: shownState(one) }))}
             total={counts[state]}
           />
         )}
@@ -111,14 +111,23 @@ export function Instances({
   );
 }
 
-function Members({ members, total }: { members: { id: string; state: string }[]; total: number }): JSX.Element {
+function Members({
+  members,
+  total,
+}: {
+  members: { id: string; item?: string | null; state: string }[];
+  total: number;
+}): JSX.Element {
   if (members.length === 0) return <Empty>Nothing matches.</Empty>;
   return (
     <>
       <ul class="members">
-        {members.map(({ id, state }) => (
+        {members.map(({ id, item, state }) => (
           <li key={id}>
-            <a href={nodeLink(id)}>{id}</a> <Badge state={state} />
+            <a href={nodeLink(id)} title={id}>
+              {instanceName({ id, item })}
+            </a>{" "}
+            <Badge state={state} />
           </li>
         ))}
       </ul>

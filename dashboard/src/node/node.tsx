@@ -10,7 +10,7 @@ import { Loaded, Message } from "../components/feedback";
 import { Json, parseExact } from "../components/json";
 import { Facts, Table, Tags } from "../components/layout";
 import { Badge, shownState, tone } from "../components/state";
-import { bytes, count, duration, time, words } from "../format";
+import { bytes, count, duration, instanceName, time, words } from "../format";
 import { Retry } from "../graphs/actions";
 import { SubGraph } from "../graphs/sub-graph";
 import { AttemptUsage, NodeResources } from "../resources";
@@ -56,7 +56,7 @@ export function NodePanel({
     if (isElsewhere) location.replace(linkWith({ parent }));
   }, [isElsewhere, parent]);
   return (
-    <Panel title={name} state={polled.data && shownState(polled.data)}>
+    <Panel title={polled.data ? instanceName(polled.data) : name} state={polled.data && shownState(polled.data)}>
       <Loaded from={polled}>
         {(node) => (
           <>
@@ -273,6 +273,7 @@ function Definition({ node }: { node: Node }): JSX.Element {
       <h3>Definition</h3>
       <Facts
         of={{
+          Id: node.item != null && <code>{node.id}</code>,
           Tool: node.tool,
           ...(!approval &&
             !sub_graph && {

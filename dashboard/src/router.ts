@@ -42,3 +42,9 @@ export function linkWith(changes: Query): string {
 export function nodeLink(node: string): string {
   return linkWith({ node, group: undefined });
 }
+
+/** Another view of the open graph, without the filters of this one. */
+export function viewLink(view: string): string {
+  const { node, group, parent } = route.value.query;
+  return link(route.value.path, { node, group, parent, view });
+}

@@ -6,8 +6,9 @@ import { usePoll } from "../api/poll";
 import type { Schemas } from "../api/types";
 import { Empty, Loaded } from "../components/feedback";
 import { Pager, Table } from "../components/layout";
+import { Search } from "../components/search";
 import { plural, time, words } from "../format";
-import { ARCHIVE_MS, Search } from "../graphs/list";
+import { ARCHIVE_MS } from "../graphs/list";
 import { route } from "../router";
 
 export function Changes(): JSX.Element {

@@ -8,9 +8,10 @@ import type { Schemas } from "../api/types";
 import { Loaded } from "../components/feedback";
 import { Badge } from "../components/state";
 import { count } from "../format";
+import { LogView } from "../node/log-view";
 import { GroupPanel } from "../node/members";
 import { NodePanel } from "../node/node";
-import { linkWith, route } from "../router";
+import { route, viewLink } from "../router";
 import { GraphActions } from "./actions";
 import { Gantt } from "./gantt";
 import { expand, group } from "./grouping";
@@ -58,7 +59,8 @@ export function Graph({ id }: { id: string }): JSX.Element {
 function Views({ graph }: { graph: Schemas["Graph"] }): JSX.Element {
   const { id } = graph;
   const { node, parent, group: selected, view: wanted = "" } = route.value.query;
-  const view = Object.hasOwn(VIEWS, wanted) ? wanted : "picture";
+  const views = node === undefined ? VIEWS : { ...VIEWS, log: "Log" };
+  const view = Object.hasOwn(views, wanted) ? wanted : "picture";
   const polling = {
     id,
     everyMs: graph.finished_at ? FINISHED_MS : RUNNING_MS,
@@ -83,18 +85,15 @@ function Views({ graph }: { graph: Schemas["Graph"] }): JSX.Element {
     <div class="split">
       <section class="card views" aria-label="Graph">
         <nav class="tabs" aria-label="Views">
-          {Object.entries(VIEWS).map(([name, title]) => (
-            <a
-              key={name}
-              href={linkWith({ view: name, state: undefined, after: undefined, from: undefined, to: undefined })}
-              aria-current={name === view ? "page" : undefined}
-            >
+          {Object.entries(views).map(([name, title]) => (
+            <a key={name} href={viewLink(name)} aria-current={name === view ? "page" : undefined}>
               {title}
             </a>
           ))}
         </nav>
-        {parent && view !== "timeline" && <Breadcrumbs graph={id} parent={parent} />}
+        {parent && ["picture", "nodes"].includes(view) && <Breadcrumbs graph={id} parent={parent} />}
         {view === "timeline" && <Gantt {...polling} everyMs={2 * polling.everyMs} />}
+        {view === "log" && node !== undefined && <LogView key={node} {...polling} node={node} />}
         {view === "nodes" && <Nodes {...polling} />}
         {view === "picture" && (
           <Loaded from={structure}>
@@ -118,11 +117,11 @@ function Views({ graph }: { graph: Schemas["Graph"] }): JSX.Element {
           </Loaded>
         )}
       </section>
-      {node !== undefined ? (
-        <NodePanel key={node} graph={graph} name={node} isBesidePicture={view === "picture"} nodes={nodes ?? []} />
-      ) : (
-        box && <GroupPanel key={selected} box={box} nodes={nodes ?? []} progress={progress.data ?? []} />
-      )}
+      {node !== undefined
+        ? view !== "log" && (
+            <NodePanel key={node} graph={graph} name={node} isBesidePicture={view === "picture"} nodes={nodes ?? []} />
+          )
+        : box && <GroupPanel key={selected} box={box} nodes={nodes ?? []} progress={progress.data ?? []} />}
     </div>
   );
 }

@@ -2,16 +2,16 @@
 
 import { computed } from "@preact/signals";
 import type { JSX } from "preact";
-import { useEffect, useRef } from "preact/hooks";
 import { api, call } from "../api/client";
 import { may, overview } from "../api/connection";
 import { usePoll } from "../api/poll";
 import type { Schemas } from "../api/types";
 import { Empty, Loaded } from "../components/feedback";
 import { Pager, StateFilter, Table } from "../components/layout";
+import { Search } from "../components/search";
 import { Badge, ProgressBar } from "../components/state";
 import { count, duration, time } from "../format";
-import { link, linkWith, route } from "../router";
+import { link, route } from "../router";
 import { barCounts, doneAndFailed } from "./counts";
 
 const FINAL_STATES: Schemas["GraphState"][] = ["succeeded", "failed", "cancelled", "expired"];
@@ -91,34 +91,6 @@ export function Graphs({ archived = false }: { archived?: boolean }): JSX.Elemen
         </Loaded>
       </section>
     </>
-  );
-}
-
-export function Search({ label }: { label: string }): JSX.Element {
-  const input = useRef<HTMLInputElement>(null);
-  const search = route.value.query.search ?? "";
-  useEffect(() => {
-    if (input.current && document.activeElement !== input.current) input.current.value = search;
-  }, [search]);
-  useEffect(() => {
-    const focus = (event: KeyboardEvent): void => {
-      if (event.key !== "/" || event.target === input.current) return;
-      event.preventDefault();
-      input.current?.focus();
-    };
-    addEventListener("keydown", focus);
-    return () => removeEventListener("keydown", focus);
-  }, []);
-  return (
-    <input
-      ref={input}
-      type="search"
-      aria-label={label}
-      aria-keyshortcuts="/"
-      placeholder={`${label} ( / )`}
-      maxLength={128}
-      onInput={(event) => location.replace(linkWith({ search: event.currentTarget.value.trim(), after: undefined }))}
-    />
   );
 }
 

@@ -1,15 +1,17 @@
 // Follows the log of one attempt.
 
 import type { JSX } from "preact";
-import { useLayoutEffect, useRef, useState } from "preact/hooks";
+import { useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
 import { api, call } from "../api/client";
 import { saveBlob } from "../api/download";
 import { usePoll } from "../api/poll";
 import { announce } from "../components/action";
 import { Loaded, Message } from "../components/feedback";
 import { count } from "../format";
+import { Matches } from "./matches";
 
-const MAX_CHARACTERS = 200_000;
+/** The end of a log that is drawn, and the end that is kept for a search. */
+const [MAX_DRAWN, MAX_SEARCHED] = [200_000, 20_000_000];
 /** Enough for all that a forager keeps. */
 const MAX_CHUNKS = 24;
 // eslint-disable-next-line no-control-regex -- these are a terminal's colour codes
@@ -30,8 +32,20 @@ interface Text {
   detail?: string | null;
 }
 
-/** `fallback` is the attempt's stored message, which is shown if the log is empty or gone. */
-export function Log({ path, fallback }: { path: Path; fallback?: string | null }): JSX.Element {
+/**
+ * `fallback` is the attempt's stored message, which is shown if the log is empty or gone. A view that offers a search
+ * passes `search` even while it is empty, so that the whole log is kept.
+ */
+export function Log({
+  path,
+  fallback,
+  search,
+}: {
+  path: Path;
+  fallback?: string | null;
+  search?: string;
+}): JSX.Element {
+  const limit = search === undefined ? MAX_DRAWN : MAX_SEARCHED;
   const known = useRef<Text>({ text: "", offset: 0, isCut: false });
   const [everyMs, setEveryMs] = useState(1_000);
   const [partial, setPartial] = useState<Text>();
@@ -42,10 +56,10 @@ export function Log({ path, fallback }: { path: Path; fallback?: string | null }
       const chunk = await call(api.GET("/v1/graphs/{id}/nodes/{node}/attempts/{fence}/log/chunk", { params }));
       const text =
         log.text + (chunk.omitted_bytes ? `\n[${count(chunk.omitted_bytes)} bytes omitted]\n` : "") + chunk.text;
-      const isCut = log.isCut || text.length > MAX_CHARACTERS;
+      const isCut = log.isCut || text.length > limit;
       more = chunk.more;
       log = {
-        text: text.slice(-MAX_CHARACTERS),
+        text: text.slice(-limit),
         offset: chunk.next_offset,
         isCut,
         state: more ? "running" : chunk.state,
@@ -59,11 +73,14 @@ export function Log({ path, fallback }: { path: Path; fallback?: string | null }
     return (known.current = log);
   };
   const polled = usePoll(String(path.fence), load, everyMs);
+  const data = partial ?? polled.data;
+  const stored = data?.text ? data.text : (fallback ?? "");
+  const plain = useMemo(() => stored.replace(COLOURS, ""), [stored]);
   return (
-    <Loaded from={{ ...polled, data: partial ?? polled.data }}>
+    <Loaded from={{ ...polled, data }}>
       {({ text, isCut, isIncomplete, state, detail }) => (
         <>
-          {(text || fallback) && <Tail text={(text || (fallback ?? "")).replace(COLOURS, "")} />}
+          {plain && (search ? <Matches text={plain} search={search} /> : <Tail text={plain.slice(-MAX_DRAWN)} />)}
           <p class="muted">
             {state === "missing"
               ? "No output, or the forager has removed the log. "
@@ -72,7 +89,9 @@ export function Log({ path, fallback }: { path: Path; fallback?: string | null }
             {state === "ended" && !text && "No output. "}
             {!text && fallback && "This is its stored message. "}
             {isIncomplete && "This is the last checkpoint in the object store, and may be incomplete. "}
-            {isCut && "Only the end is shown. "}
+            {search
+              ? isCut && "Only the end was searched. "
+              : (isCut || plain.length > MAX_DRAWN) && "Only the end is shown. "}
             {text && <button onClick={() => void download(path)}>Download</button>}
           </p>
         </>

@@ -201,7 +201,12 @@ function Instance({ graph, node, everyMs }: { graph: Graph; node: Node; everyMs:
           )}
           {shown.details?.warning && <p class="callout warn">The attempt warns: {shown.details.warning}</p>}
           {shown.details?.keep_error && <p class="muted">The attempt kept no files: {shown.details.keep_error}</p>}
-          <h3>Log of attempt {older + attempts.indexOf(shown) + 1}</h3>
+          <div class="subtitle">
+            <h3>Log of attempt {older + attempts.indexOf(shown) + 1}</h3>
+            <a href={linkWith({ view: "log", attempt: shown === last ? undefined : String(shown.fence) })}>
+              Full width and search
+            </a>
+          </div>
           <Log key={shown.fence} path={{ ...params.path, fence: shown.fence }} fallback={shown.message} />
         </>
       )}

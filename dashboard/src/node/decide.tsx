@@ -1,11 +1,12 @@
-// Resolves an instance whose attempt has an unknown outcome.
+// Resolves an instance whose attempt has an unknown outcome, or whose work someone has done by hand.
 
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
-import { api, call } from "../api/client";
+import { api, ApiError, call } from "../api/client";
 import type { Schemas } from "../api/types";
 import { Action, field } from "../components/action";
 import { withJson } from "../components/json";
+import { instanceName } from "../format";
 
 type Verdict = Schemas["Verdict"];
 
@@ -27,10 +28,7 @@ export function Decide({
   const [verdict, setVerdict] = useState<Verdict>();
   const decide = async (form: FormData): Promise<string> => {
     if (!verdict) throw new Error("Choose what happened.");
-    const body = { verdict, fence, why: field(form, "why"), by: "dashboard", assume_ended: form.has("ended") };
-    const text = withJson(body, "result", field(form, "result"));
-    const params = { path: { id: node.graph, node: node.id } };
-    await call(api.POST("/v1/graphs/{id}/nodes/{node}/decide", { params, body, bodySerializer: () => text }));
+    await send(node, { verdict, fence, assume_ended: form.has("ended") }, form);
     return `The decision about ${node.id} is recorded.`;
   };
   return (
@@ -74,4 +72,40 @@ export function Decide({
       </label>
     </Action>
   );
+}
+
+/** Gives a failed instance of a finished graph a result. `fence` is that of its last attempt. */
+export function MarkDone({ node, fence }: { node: Schemas["Node"]; fence: number }): JSX.Element {
+  const name = instanceName(node);
+  const mark = async (form: FormData): Promise<string> => {
+    await send(node, { verdict: "succeed", fence }, form).catch((error: unknown) => {
+      if (!(error instanceof ApiError && error.message.includes("with --result"))) throw error;
+      throw new Error(error.message.replace("with --result", "in the field above"), { cause: error });
+    });
+    return `Marked ${name} as done.`;
+  };
+  return (
+    <Action label="Mark as done" needs="submit" question={`Mark ${name} as done?`} run={mark}>
+      <p>
+        Use this if you have done the step yourself. The node succeeds without running, and this cannot be undone. If
+        nothing else has failed, the graph continues at once. If it stays failed, continue it with “Retry”.
+      </p>
+      <label>
+        Result (JSON; required if another node uses it)
+        <textarea name="result" rows={3} spellcheck={false} />
+      </label>
+      <label>
+        Reason
+        <input name="why" maxLength={1_024} />
+      </label>
+    </Action>
+  );
+}
+
+/** Sends a decision with the form's `result` and `why`. */
+async function send(node: Schemas["Node"], decision: Schemas["DecideRequest"], form: FormData): Promise<void> {
+  const body = { ...decision, why: field(form, "why"), by: "dashboard" };
+  const text = withJson(body, "result", field(form, "result"));
+  const params = { path: { id: node.graph, node: node.id } };
+  await call(api.POST("/v1/graphs/{id}/nodes/{node}/decide", { params, body, bodySerializer: () => text }));
 }

@@ -17,7 +17,7 @@ import { AttemptUsage, NodeResources } from "../resources";
 import { linkWith, nodeLink, route } from "../router";
 import { Approval } from "./approval";
 import { Condition } from "./condition";
-import { Decide } from "./decide";
+import { Decide, MarkDone } from "./decide";
 import { Files } from "./files";
 import { Log } from "./log";
 import { Instances } from "./members";
@@ -137,7 +137,12 @@ function Instance({ graph, node, everyMs }: { graph: Graph; node: Node; everyMs:
         !graph.archived &&
         graph.state !== "succeeded" &&
         node.state !== "succeeded" &&
-        !node.flow?.tolerated && <Retry key={graph.run} graph={graph} />}
+        !node.flow?.tolerated && (
+          <div class="actions">
+            <Retry key={graph.run} graph={graph} />
+            {node.state === "failed" && last && <MarkDone key={`done-${last.fence}`} node={node} fence={last.fence} />}
+          </div>
+        )}
       {node.state === "needs_decision" && last && last.state !== "open" && (
         <Decide key={last.fence} node={node} attempt={last} isStopped={!["running", "paused"].includes(graph.state)} />
       )}

@@ -1,8 +1,9 @@
-// One graph: its summary, its three views and the panel of the selected node.
+// One graph: its summary, its views and the panel of the selected node.
 
 import type { JSX } from "preact";
 import { useMemo, useState } from "preact/hooks";
 import { api, call } from "../api/client";
+import { may } from "../api/connection";
 import { usePoll } from "../api/poll";
 import type { Schemas } from "../api/types";
 import { Loaded } from "../components/feedback";
@@ -13,6 +14,8 @@ import { GroupPanel } from "../node/members";
 import { NodePanel } from "../node/node";
 import { route, viewLink } from "../router";
 import { GraphActions } from "./actions";
+import { RunAgain } from "./again";
+import { Definition } from "./definition";
 import { Gantt } from "./gantt";
 import { expand, group } from "./grouping";
 import { ARCHIVE_MS } from "./list";
@@ -21,7 +24,7 @@ import { Picture } from "./picture";
 import { Breadcrumbs, prefixOf } from "./sub-graph";
 import { Summary } from "./summary";
 
-const VIEWS = { picture: "Picture", timeline: "Timeline", nodes: "Nodes" };
+const VIEWS = { picture: "Picture", timeline: "Timeline", nodes: "Nodes", definition: "Definition" };
 /** A finished graph changes only with its run, which the summary shows. */
 const [RUNNING_MS, FINISHED_MS] = [1_000, 60_000];
 
@@ -59,7 +62,8 @@ export function Graph({ id }: { id: string }): JSX.Element {
 function Views({ graph }: { graph: Schemas["Graph"] }): JSX.Element {
   const { id } = graph;
   const { node, parent, group: selected, view: wanted = "" } = route.value.query;
-  const views = node === undefined ? VIEWS : { ...VIEWS, log: "Log" };
+  const canRunAgain = graph.finished_at != null && !graph.archived && may("submit");
+  const views = { ...VIEWS, ...(node !== undefined && { log: "Log" }), ...(canRunAgain && { again: "Run again" }) };
   const view = Object.hasOwn(views, wanted) ? wanted : "picture";
   const polling = {
     id,
@@ -94,6 +98,8 @@ function Views({ graph }: { graph: Schemas["Graph"] }): JSX.Element {
         {parent && ["picture", "nodes"].includes(view) && <Breadcrumbs graph={id} parent={parent} />}
         {view === "timeline" && <Gantt {...polling} everyMs={2 * polling.everyMs} />}
         {view === "log" && node !== undefined && <LogView key={node} {...polling} node={node} />}
+        {view === "definition" && <Definition graph={graph} />}
+        {view === "again" && <RunAgain graph={graph} />}
         {view === "nodes" && <Nodes {...polling} />}
         {view === "picture" && (
           <Loaded from={structure}>
@@ -118,7 +124,7 @@ function Views({ graph }: { graph: Schemas["Graph"] }): JSX.Element {
         )}
       </section>
       {node !== undefined
-        ? view !== "log" && (
+        ? !["log", "again"].includes(view) && (
             <NodePanel key={node} graph={graph} name={node} isBesidePicture={view === "picture"} nodes={nodes ?? []} />
           )
         : box && <GroupPanel key={selected} box={box} nodes={nodes ?? []} progress={progress.data ?? []} />}

@@ -105,13 +105,7 @@ async function send(document: string, id: string, params: string): Promise<Schem
     if (name === undefined || value === undefined) throw new Error(`The parameter "${line}" is not NAME=VALUE.`);
     query[`param.${name}`] = value;
   }
-  const headers = { "content-type": isJson(document) ? "application/json" : "application/yaml" };
-  const request = api.POST("/v1/graphs", {
-    params: { query },
-    headers,
-    body: document,
-    bodySerializer: () => document,
-  });
+  const request = api.POST("/v1/graphs", { params: { query }, ...asBody(document) });
   const graph = await call(request);
   announce(
     (await request).response.status === 201
@@ -119,6 +113,16 @@ async function send(document: string, id: string, params: string): Promise<Schem
       : `${graph.id} was already submitted; nothing changed.`,
   );
   return graph;
+}
+
+/** The options of a request that sends a document as it is. */
+export function asBody(document: string): {
+  headers: Record<string, string>;
+  body: string;
+  bodySerializer: () => string;
+} {
+  const headers = { "content-type": isJson(document) ? "application/json" : "application/yaml" };
+  return { headers, body: document, bodySerializer: () => document };
 }
 
 function isJson(text: string): boolean {

@@ -13,6 +13,7 @@ import { plural, time } from "./format";
 import { Graph } from "./graphs/graph";
 import { Graphs } from "./graphs/list";
 import { Submit } from "./graphs/submit";
+import { Home } from "./home/home";
 import { Login } from "./login";
 import { Pending, PendingCount } from "./pending";
 import { link, route } from "./router";
@@ -21,12 +22,13 @@ import { dark, toggleTheme } from "./theme";
 import { computed } from "@preact/signals";
 
 const SECTIONS = {
-  cluster: "Cluster",
+  home: "Home",
   graphs: "Graphs",
   pending: "Pending",
+  schedules: "Schedules",
   archive: "Archive",
   foragers: "Foragers",
-  schedules: "Schedules",
+  cluster: "Cluster",
 };
 
 const isConnected = computed(() => overview.value !== undefined);
@@ -34,7 +36,7 @@ const seesChanges = computed(() => overview.value?.token != null && may("operate
 
 export function App(): JSX.Element {
   const main = useRef<HTMLElement>(null);
-  const [section = "cluster", id] = route.value.path;
+  const [section = "home", id] = route.value.path;
   const page = `${section}/${id ?? ""}`;
   const shown = useRef(page);
   useEffect(() => {
@@ -77,6 +79,8 @@ export function App(): JSX.Element {
 
 function View({ section, id }: { section: string; id?: string }): JSX.Element {
   switch (section) {
+    case "home":
+      return <Home />;
     case "cluster":
       return id === "restore" ? <Restore /> : <Cluster />;
     case "graphs":
@@ -98,7 +102,7 @@ function View({ section, id }: { section: string; id?: string }): JSX.Element {
         <>
           <h1>No such page</h1>
           <Empty>
-            Go to the <a href={link([])}>cluster</a>.
+            Go to the <a href={link([])}>home page</a>.
           </Empty>
         </>
       );

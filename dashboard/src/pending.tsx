@@ -42,11 +42,7 @@ export function Pending(): JSX.Element {
           {(page) => (
             <>
               {page.pending.length > 0 ? (
-                <Table label="Pending" headings={["Node", "Needs", "Question or cause", ">Deadline", ">Actions"]}>
-                  {page.pending.map((one) => (
-                    <Row key={[one.graph, one.id, one.run].join()} of={one} />
-                  ))}
-                </Table>
+                <PendingTable pending={page.pending} />
               ) : (
                 <Empty>
                   No {after && "further "}
@@ -60,6 +56,16 @@ export function Pending(): JSX.Element {
         </Loaded>
       </section>
     </>
+  );
+}
+
+export function PendingTable({ pending }: { pending: Schemas["Pending"][] }): JSX.Element {
+  return (
+    <Table label="Pending" headings={["Node", "Needs", "Question or cause", ">Deadline", ">Actions"]} stacks>
+      {pending.map((one) => (
+        <Row key={[one.graph, one.id, one.run].join()} of={one} />
+      ))}
+    </Table>
   );
 }
 
@@ -77,7 +83,7 @@ function Row({ of }: { of: Schemas["Pending"] }): JSX.Element {
         <Badge state={kind} as="warn" />
       </td>
       <td class="prose">{prompt}</td>
-      <td class="number">{deadline ? time(deadline) : "–"}</td>
+      <td class={deadline ? "number" : "number blank"}>{deadline ? `until ${time(deadline)}` : "–"}</td>
       <td class="number">{kind === "approval" ? <Answer to={of} /> : <a href={panel}>Review the attempt</a>}</td>
     </tr>
   );
@@ -116,7 +122,7 @@ function useTotals(): Page | null {
   return data && data.approvals + data.decisions > 0 ? data : null;
 }
 
-function totals({ approvals, decisions }: Page): string {
+export function totals({ approvals, decisions }: Page): string {
   const parts = [approvals > 0 && plural(approvals, "approval"), decisions > 0 && plural(decisions, "decision")];
   return parts.filter(Boolean).join(" and ");
 }

@@ -7,12 +7,14 @@ import { usePoll } from "./api/poll";
 import type { Schemas } from "./api/types";
 import { Action } from "./components/action";
 import { Bundle } from "./components/download";
-import { Empty, Loaded } from "./components/feedback";
+import { Empty, Loaded, Message } from "./components/feedback";
 import { Json } from "./components/json";
-import { Facts, Pager, Table, Tags } from "./components/layout";
+import { Facts, Pager, StateFilter, Table, Tags } from "./components/layout";
+import { ParamFields, paramValues } from "./components/params";
 import { Badge, tone } from "./components/state";
-import { count, duration, time, words } from "./format";
+import { count, duration, plural, time, words } from "./format";
 import { RunGrid } from "./graphs/grid";
+import { loadSchedule, scheduleParams } from "./graphs/source";
 import { link, route } from "./router";
 
 type Summary = Schemas["Schedule"];
@@ -20,17 +22,18 @@ type Summary = Schemas["Schedule"];
 /** Each row loads its own history, so pages are short. */
 const PAGE_SIZE = 25;
 const MAX_OUTCOMES = 12;
-
-function load(id: string): Promise<Schemas["Schedule"]> {
-  return call(api.GET("/v1/schedules/{id}", { params: { path: { id } } }));
-}
+const STATES = ["active", "paused", "unhealthy"] as const;
 
 export function Schedules(): JSX.Element {
-  const query = { after: route.value.query.after, limit: PAGE_SIZE };
-  const page = usePoll(query.after ?? "", () => call(api.GET("/v1/schedules", { params: { query } })), 2_000);
+  const { after, state } = route.value.query;
+  const query = { after, state: STATES.find((one) => one === state), limit: PAGE_SIZE };
+  const page = usePoll(JSON.stringify(query), () => call(api.GET("/v1/schedules", { params: { query } })), 2_000);
   return (
     <>
-      <h1>Schedules</h1>
+      <div class="title">
+        <h1>Schedules</h1>
+        <StateFilter states={[...STATES]} />
+      </div>
       <section class="card">
         <Loaded from={page}>
           {({ schedules, next }) => (
@@ -38,12 +41,14 @@ export function Schedules(): JSX.Element {
               {schedules.length > 0 ? (
                 <Table
                   label="Schedules"
-                  headings={["Schedule", "Times", "Next run", "Last run", "Recent outcomes", ">Actions"]}
+                  headings={["Schedule", "Health", "Times", "Next run", "Last run", "Recent outcomes", ">Actions"]}
                 >
                   {schedules.map((schedule) => (
                     <Row key={schedule.id} schedule={schedule} />
                   ))}
                 </Table>
+              ) : query.state ? (
+                <Empty>No schedule is {query.state}.</Empty>
               ) : (
                 <Empty>
                   There are no schedules. Create one with <code>antfarm schedule apply FILE</code>.
@@ -58,15 +63,61 @@ export function Schedules(): JSX.Element {
   );
 }
 
+export function UnhealthySchedules({ schedules }: { schedules: Summary[] }): JSX.Element {
+  return (
+    <ul class="failures">
+      {schedules.map(
+        ({ id, health, last }) =>
+          health && (
+            <li key={id}>
+              <div>
+                <a href={link(["schedules", id])}>{id}</a> <Badge state={health.status} />
+                <small>{record(health)}</small>
+              </div>
+              <p class={`callout clipped ${tone(health.status)}`}>
+                <Message text={health.detail ?? `Its last run: ${last?.state ?? "none"}.`} />
+              </p>
+            </li>
+          ),
+      )}
+    </ul>
+  );
+}
+
+function Health({ of: { health } }: { of: Summary }): JSX.Element {
+  if (!health) return <>–</>;
+  return (
+    <>
+      <span title={health.detail ?? undefined}>
+        <Badge state={health.status} />
+      </span>
+      <small>{record(health)}</small>
+    </>
+  );
+}
+
+function record({ last_success, failures_in_a_row: failures }: NonNullable<Summary["health"]>): string {
+  const success = last_success ? `last success ${time(last_success)}` : "no success yet";
+  return failures > 0 ? `${plural(failures, "failure")} in a row, ${success}` : success;
+}
+
 function Row({ schedule }: { schedule: Summary }): JSX.Element {
   const { id, last, running, totals } = schedule;
-  const { data } = usePoll(id, () => load(id), 60_000, JSON.stringify([last, running, totals]));
+  const { data } = usePoll(
+    id,
+    () => loadSchedule(id),
+    60_000,
+    JSON.stringify([last, running, totals, schedule.updated_at]),
+  );
   const recent = data?.history?.slice(0, MAX_OUTCOMES).reverse() ?? [];
   return (
     <tr>
       <th scope="row">
         <a href={link(["schedules", id])}>{id}</a>
       </th>
+      <td>
+        <Health of={schedule} />
+      </td>
       <td>
         <Times schedule={schedule} />
       </td>
@@ -89,14 +140,14 @@ function Row({ schedule }: { schedule: Summary }): JSX.Element {
         </span>
       </td>
       <td class="number">
-        <Actions schedule={schedule} />
+        <Actions schedule={{ ...data, ...schedule }} />
       </td>
     </tr>
   );
 }
 
 export function Schedule({ id }: { id: string }): JSX.Element {
-  const polled = usePoll(id, () => load(id), 1_000);
+  const polled = usePoll(id, () => loadSchedule(id), 1_000);
   return (
     <>
       <div class="title">
@@ -109,8 +160,15 @@ export function Schedule({ id }: { id: string }): JSX.Element {
           return (
             <>
               <section class="card">
+                {schedule.health?.detail && (
+                  <p class={`callout verdict ${tone(schedule.health.status)}`}>
+                    <Message text={schedule.health.detail} />
+                  </p>
+                )}
                 <Facts
                   of={{
+                    Health: schedule.health && <Health of={schedule} />,
+                    "Expects a success within": schedule.expect_within,
                     Times: <Times schedule={schedule} />,
                     "Next run": <NextRun schedule={schedule} />,
                     Overlap: schedule.overlap,
@@ -193,21 +251,37 @@ function NextRun({ schedule: { paused, paused_by_restore, next } }: { schedule: 
   );
 }
 
-function Actions({ schedule: { id, paused } }: { schedule: Summary }): JSX.Element {
-  const params = { path: { id } };
-  const trigger = async (): Promise<string> => {
-    const body = { request_id: Math.floor(Math.random() * Number.MAX_SAFE_INTEGER) };
-    const { state, reason } = await call(api.POST("/v1/schedules/{id}/trigger", { params, body }));
-    return `Run of ${id}: ${state}${reason ? ` (${reason})` : ""}.`;
+/** Starts a run with these values, and returns the text to announce. */
+export async function trigger(schedule: Summary, values: Record<string, string>): Promise<string> {
+  const { id, params: usual = {} } = schedule;
+  // A trigger with parameters needs feature level 4, so only the changed ones are sent.
+  const changed = Object.entries(values).filter(([name, value]) => usual[name] !== value);
+  const body = {
+    request_id: Math.floor(Math.random() * Number.MAX_SAFE_INTEGER),
+    params: changed.length > 0 ? Object.fromEntries(changed) : undefined,
   };
+  const { state, reason } = await call(api.POST("/v1/schedules/{id}/trigger", { params: { path: { id } }, body }));
+  return `Run of ${id}: ${state}${reason ? ` (${reason})` : ""}.`;
+}
+
+function Actions({ schedule }: { schedule: Summary }): JSX.Element {
+  const { id, paused } = schedule;
+  const params = { path: { id } };
+  const fields = scheduleParams(schedule);
   const resume = (): Promise<string> =>
     call(api.POST("/v1/schedules/{id}/resume", { params })).then(() => `Resumed ${id}.`);
   const pause = (): Promise<string> =>
     call(api.POST("/v1/schedules/{id}/pause", { params })).then(() => `Paused ${id}.`);
   return (
     <span class="actions">
-      <Action label="Run now" needs="submit" question={`Run ${id} now?`} run={trigger}>
+      <Action
+        label="Run now"
+        needs="submit"
+        question={`Run ${id} now?`}
+        run={(form) => trigger(schedule, paramValues(form, fields))}
+      >
         <p>This submits its graph once, in addition to the scheduled runs.</p>
+        <ParamFields params={fields} />
       </Action>
       {paused ? (
         <Action key="resume" label="Resume" needs="submit" run={resume} />

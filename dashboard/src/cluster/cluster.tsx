@@ -50,11 +50,7 @@ export function Cluster(): JSX.Element {
       <Alarms alarms={cluster.alarms} />
       <RestoreNotice />
       <PendingNotice />
-      {cluster.ready_foragers === 0 && (
-        <p class="callout warn">
-          No <a href={link(["foragers"])}>forager</a> is ready, so no node can start.
-        </p>
-      )}
+      <NoForager />
       <div class="columns">
         <section class="card">
           <h2>Queens</h2>
@@ -90,7 +86,16 @@ function survives({ failure_tolerance: left, spares, self_repair }: Schemas["Red
   return `${failures}. Spares: ${spares}. Self-repair is ${self_repair ? "on" : "off"}.`;
 }
 
-function Alarms({ alarms }: { alarms: Schemas["Alarm"][] }): JSX.Element | null {
+export function NoForager(): JSX.Element | null {
+  if (overview.value?.ready_foragers !== 0) return null;
+  return (
+    <p class="callout warn">
+      No <a href={link(["foragers"])}>forager</a> is ready, so no node can start.
+    </p>
+  );
+}
+
+export function Alarms({ alarms }: { alarms: Schemas["Alarm"][] }): JSX.Element | null {
   if (alarms.length === 0) return null;
   return (
     <section aria-label="Alarms">

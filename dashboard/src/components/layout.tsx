@@ -3,19 +3,21 @@
 import type { ComponentChildren, JSX } from "preact";
 import { linkWith, route } from "../router";
 
-/** A heading that starts with `>` is right-aligned. The table scrolls sideways on a narrow screen. */
+/** A heading that starts with `>` is right-aligned. The table scrolls sideways on a narrow screen, unless it `stacks` its cells. */
 export function Table({
   label,
   headings,
+  stacks = false,
   children,
 }: {
   label: string;
   headings: string[];
+  stacks?: boolean;
   children: ComponentChildren;
 }): JSX.Element {
   return (
     <div class="scroll" role="group" aria-label={label} tabIndex={0}>
-      <table aria-label={label}>
+      <table aria-label={label} class={stacks ? "stacks" : undefined}>
         <thead>
           <tr>
             {headings.map((heading) => (

@@ -12,7 +12,7 @@ export type ShownState = InstanceState | Refinement;
 export type ShownCounts = Counts & Record<Refinement, number>;
 
 const TONES: Record<Tone, string[]> = {
-  good: ["succeeded", "passed", "leader", "active"],
+  good: ["succeeded", "passed", "leader", "active", "ok"],
   busy: ["running", "assigned", "open"],
   warn: [
     "needs_approval",
@@ -24,8 +24,9 @@ const TONES: Record<Tone, string[]> = {
     "interrupted",
     "rejected",
     "aborted",
+    "late",
   ],
-  bad: ["failed", "expired", "lost", "timed_out", "refused", "revoked", "unreachable"],
+  bad: ["failed", "failing", "expired", "lost", "timed_out", "refused", "revoked", "unreachable"],
   mild: ["tolerated"],
   idle: [],
 };

@@ -81,9 +81,7 @@ export function Graphs({ archived = false }: { archived?: boolean }): JSX.Elemen
                   has a store.
                 </Empty>
               ) : (
-                <Empty>
-                  There are no graphs yet. Submit one with <code>antfarm submit FILE</code>.
-                </Empty>
+                <NoGraphs />
               )}
               <Pager next={next} />
             </>
@@ -91,6 +89,14 @@ export function Graphs({ archived = false }: { archived?: boolean }): JSX.Elemen
         </Loaded>
       </section>
     </>
+  );
+}
+
+export function NoGraphs(): JSX.Element {
+  return (
+    <Empty>
+      There are no graphs yet. Submit one with <code>antfarm submit FILE</code>.
+    </Empty>
   );
 }
 

@@ -25,7 +25,7 @@ export function Trouble({
       {words(state)}
       {isTolerated && " (tolerated)"}
       {forager && ` on ${forager}`}
-      {cause && <Message text={`: ${cause}`} />}
+      {cause ? <Message text={`: ${cause}`} /> : state === "expired" && ": its deadline passed"}
     </p>
   );
 }

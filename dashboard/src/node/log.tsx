@@ -11,7 +11,7 @@ import { count } from "../format";
 import { Matches } from "./matches";
 
 /** The end of a log that is drawn, and the end that is kept for a search. */
-const [MAX_DRAWN, MAX_SEARCHED] = [200_000, 20_000_000];
+const [MAX_DRAWN, MAX_SEARCHED] = [200_000, 2_000_000];
 /** Enough for all that a forager keeps. */
 const MAX_CHUNKS = 24;
 // eslint-disable-next-line no-control-regex -- these are a terminal's colour codes

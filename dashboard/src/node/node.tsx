@@ -131,7 +131,7 @@ function Instance({ graph, node, everyMs }: { graph: Graph; node: Node; everyMs:
   return (
     <>
       {status.value === "live" && !node.flow?.approval?.pending && (
-        <Loaded from={explanation}>{(data) => <Explanation of={data} flow={node.flow} />}</Loaded>
+        <Loaded from={explanation}>{(data) => <Explanation of={data} node={node} />}</Loaded>
       )}
       {graph.finished_at != null &&
         !graph.archived &&
@@ -232,10 +232,10 @@ function Flow({ graph, node }: { graph: Graph; node: Node }): JSX.Element {
 
 function Explanation({
   of: { state, explanation, change, foragers = [] },
-  flow,
+  node: { flow, cause },
 }: {
   of: Schemas["ExplanationView"];
-  flow?: Schemas["NodeFlow"];
+  node: Node;
 }): JSX.Element {
   return (
     <div
@@ -244,6 +244,8 @@ function Explanation({
       aria-label="Explanation"
       tabIndex={0}
     >
+      {/* A long explanation is the end of a log, whose telling line would be out of sight. */}
+      {cause && explanation.includes("\n") && <strong>{cause}</strong>}
       <p>
         <Message text={explanation} />
       </p>

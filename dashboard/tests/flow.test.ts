@@ -67,19 +67,19 @@ test("a parent leads to the log of its failed child, and back", async ({ page, c
   const parents = page.getByLabel("Parents");
   await page.goto("#/graphs/lab");
   await page.getByRole("link", { name: "each (sub-graph): 1 succeeded, 1 failed" }).click();
-  await page.getByLabel("Details").getByRole("link", { name: "each.1.inner.align" }).click();
+  await page.getByLabel("Details").getByRole("link", { name: "each (bad) › inner.align" }).click();
   await expect(page.getByLabel("Log")).toHaveText("bad sample");
-  await expect(parents).toHaveText("lab › each[1] › each.1.inner");
+  await expect(parents).toHaveText("lab › each (bad) › inner");
   await expect(page.getByRole("link", { name: "align: 1 failed" })).toHaveAttribute("aria-current");
   await page.goBack();
   await expect(page.getByRole("heading", { name: "each failed" })).toBeVisible();
   await page.goForward();
-  await parents.getByRole("link", { name: "each[1]" }).waitFor();
+  await parents.getByRole("link", { name: "each (bad)" }).waitFor();
   await parents.getByRole("link", { name: "lab" }).click();
   await page.getByRole("link", { name: "Open sub-graph" }).click();
-  await expect(parents).toHaveText("lab › each[1]");
+  await expect(parents).toHaveText("lab › each (bad)");
   await page.getByRole("link", { name: "Nodes" }).click();
-  await expect(page.getByRole("rowheader")).toHaveText(["each.1.inner"]);
+  await expect(page.getByRole("rowheader")).toHaveText(["each (bad) › inner"]);
 });
 
 test("a cancellation cleans up if asked, and the clean-up can be stopped", async ({ page, cluster }) => {

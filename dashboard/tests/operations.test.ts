@@ -47,7 +47,7 @@ test.describe("with labels", () => {
   test.use({ options: "--label 2:gpu=a100" });
 
   test("an operator transfers leadership, drains a forager and runs a schedule", async ({ page, cluster }) => {
-    await page.goto("");
+    await page.goto("#/cluster");
     const follower = page.getByRole("row").filter({ hasText: "Make leader" }).first();
     const [name] = /Queen \d/.exec(await follower.innerText()) ?? [];
     await confirm(page, "Make leader");

@@ -54,9 +54,13 @@ test("every view", async ({ page, cluster }) => {
   await expect(page.getByRole("link", { name: /^align.*succeeded/ })).toBeVisible({ timeout: 60_000 });
 
   const views = {
+    home: "",
     cluster: "cluster",
     graphs: "graphs",
     picture: "graphs/nightly-etl?node=validate",
+    log: "graphs/nightly-etl?node=validate&view=log&search=rows",
+    definition: "graphs/nightly-etl?view=definition",
+    again: "graphs/nightly-etl?view=again",
     grouped: "graphs/genomes?group=2",
     timeline: "graphs/nightly-etl?view=timeline",
     nodes: "graphs/nightly-etl?view=nodes&node=transform",

@@ -111,6 +111,7 @@ export function GraphTable({
     <Table
       label="Graphs"
       headings={["Graph", "State", "Progress", ">Done", ">Running", ">Failed", ">Submitted", ">Duration"]}
+      stacks
     >
       {graphs.map((graph) => (
         <Row key={graph.number} graph={graph} archived={archived} />

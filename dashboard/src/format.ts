@@ -1,5 +1,8 @@
 // Formats numbers and times for display. Times are in the browser's time zone.
 
+/** Where a queen cuts a `for_each` item. */
+const MAX_ITEM_CHARACTERS = 100;
+
 const numbers = new Intl.NumberFormat("en");
 const clock = new Intl.DateTimeFormat("en-GB", { timeStyle: "medium" });
 const calendar = new Intl.DateTimeFormat("sv", { dateStyle: "short" }); // year-month-day
@@ -59,7 +62,7 @@ export function visible(name: string): string {
 export function instanceName({ id, item }: { id: string; item?: string | null }): string {
   if (item == null) return id;
   // The item is JSON text, which may be cut short. A string needs no quotes unless it has escapes.
-  const value = visible(/^"([^"\\]+)"?$/.exec(item)?.[1] ?? item);
+  const value = visible(/^"([^"\\]+)"?$/.exec(item)?.[1] ?? item) + (item.length >= MAX_ITEM_CHARACTERS ? "…" : "");
   const [node, inner, ...deeper] = id.split(/\[\d+]$|\.\d+\./);
   if (inner === undefined || deeper.length > 0) return `${id} (${value})`;
   return `${node ?? ""} (${value})${inner && ` › ${inner}`}`;

@@ -42,6 +42,7 @@ export function Schedules(): JSX.Element {
                 <Table
                   label="Schedules"
                   headings={["Schedule", "Health", "Times", "Next run", "Last run", "Recent outcomes", ">Actions"]}
+                  stacks
                 >
                   {schedules.map((schedule) => (
                     <Row key={schedule.id} schedule={schedule} />

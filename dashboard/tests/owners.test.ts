@@ -15,7 +15,7 @@ test("the home page leads to a failed item, whose log is searched and which is m
     report: { tool: "echo", args: { $ref: "load" } },
   };
   await page.goto("");
-  await expect(page.getByText("No failed graph")).toBeVisible();
+  await expect(page.getByText("There are no graphs yet")).toBeVisible();
   await cluster.submit("etl", nodes, { on_failure: "continue" });
   const failed = page.getByRole("region", { name: "Failed graphs" });
   await expect(failed).toContainText("exit code 3: no table");

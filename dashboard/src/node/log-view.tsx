@@ -6,7 +6,7 @@ import { usePoll } from "../api/poll";
 import { Empty, Loaded } from "../components/feedback";
 import { Search } from "../components/search";
 import { instanceName, time, words } from "../format";
-import { linkWith, route } from "../router";
+import { linkWith, route, viewLink } from "../router";
 import { Log } from "./log";
 
 export function LogView({
@@ -51,15 +51,21 @@ export function LogView({
         )}
         <Search label="Search the log" />
       </div>
-      <Loaded from={page}>
-        {() =>
-          shown ? (
-            <Log key={shown.fence} path={{ id, node, fence: shown.fence }} fallback={shown.message} search={search} />
-          ) : (
-            <Empty>This node has had no attempt, so it has no log.</Empty>
-          )
-        }
-      </Loaded>
+      {named.data?.instances ? (
+        <Empty>
+          Each instance has its own log. <a href={viewLink("picture")}>Select one</a>.
+        </Empty>
+      ) : (
+        <Loaded from={page}>
+          {() =>
+            shown ? (
+              <Log key={shown.fence} path={{ id, node, fence: shown.fence }} fallback={shown.message} search={search} />
+            ) : (
+              <Empty>This node has had no attempt, so it has no log.</Empty>
+            )
+          }
+        </Loaded>
+      )}
     </div>
   );
 }

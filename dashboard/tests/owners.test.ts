@@ -39,9 +39,10 @@ test("the home page leads to a failed item, whose log is searched and which is m
 test("a graph runs again with another parameter, under its id and as a new graph", async ({ page, cluster }) => {
   const nodes = {
     pay: { tool: "pay", args: { $param: "day" } },
-    check: { run: "grep -x $DAY days", args: { DAY: { $param: "day" } }, after: ["pay"] },
+    check: { run: "[ $DAY != sun ]", args: { DAY: { $param: "day" } }, after: ["pay"] },
   };
-  await cluster.submit("bill", nodes, { params: { day: "sun" }, files: [cluster.write("days", "mon\ntue\n")] });
+  const data = { id: "bill", params: { day: "sun" }, nodes };
+  await expect.poll(async () => (await page.request.post("v1/graphs", { data })).ok()).toBe(true);
   const heading = page.getByRole("heading", { level: 1 });
   await page.goto("#/graphs/bill?view=again");
   await page.getByLabel("day", { exact: true }).fill("mon");

@@ -13,7 +13,7 @@ import { link } from "../router";
 import { trigger } from "../schedules";
 import { Document } from "./definition";
 import { Plan } from "./plan";
-import { graphParams, loadSource, scheduleParams } from "./source";
+import { graphParams, isFilledIn, loadSource, scheduleParams } from "./source";
 import { asBody } from "./submit";
 
 type Graph = Schemas["Graph"];
@@ -72,7 +72,8 @@ function Resubmit({ graph, document }: { graph: Graph; document: string }): JSX.
   /** Counts the changes of the form, so that the plan for earlier values is not shown. */
   const edits = useRef(0);
   const { id } = graph;
-  const params = graphParams(graph);
+  const isFixed = isFilledIn(document);
+  const params = isFixed ? [] : graphParams(graph);
   const queryOf = (form: FormData): Record<string, string | undefined> => ({
     ...Object.fromEntries(Object.entries(paramValues(form, params)).map(([name, text]) => [`param.${name}`, text])),
     bundle: graph.bundle ?? undefined,
@@ -112,9 +113,16 @@ function Resubmit({ graph, document }: { graph: Graph; document: string }): JSX.
     setPlan(undefined);
   };
   // An id with a parameter in it changes with the values.
-  const hasOwnId = /\bid"?\s*:[^\n,]*\{\{/.test(document);
+  const hasOwnId = !isFixed && /\bid"?\s*:[^\n,]*\{\{/.test(document);
   return (
     <Form label={!continues ? "Submit" : plan ? "Apply the plan" : "Show the plan"} run={continues ? revise : submit}>
+      {isFixed && (
+        <p class="callout warn">
+          <Message
+            text={`This document arrived with its parameters filled in, so it can run again only with the same values. For others, use \`antfarm graph retry ${id} --with FILE --param NAME=VALUE\`.`}
+          />
+        </p>
+      )}
       <div onInput={discardPlan}>
         <ParamFields params={params} />
         <fieldset>

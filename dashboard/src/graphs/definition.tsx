@@ -9,7 +9,7 @@ import { Json } from "../components/json";
 import { Table } from "../components/layout";
 import { count, time } from "../format";
 import { link, nodeLink } from "../router";
-import { graphParams, loadSource, type Source } from "./source";
+import { graphParams, loadSource, readable, type Source } from "./source";
 
 type Graph = Schemas["Graph"];
 
@@ -45,7 +45,7 @@ export function Document({ of: { document, schedule } }: { of: Source }): JSX.El
         </>
       ) : (
         <pre role="group" aria-label="Document" tabIndex={0}>
-          {document}
+          {readable(document ?? "")}
         </pre>
       )}
     </>

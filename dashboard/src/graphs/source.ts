@@ -28,6 +28,20 @@ export async function loadSchedule(id: string): Promise<Schemas["Schedule"]> {
   return { ...(JSON.parse(text) as Schemas["Schedule"]), graph };
 }
 
+/** Whether the client filled in the parameters before it sent this document, so that no other values can be given. */
+export function isFilledIn(document: string): boolean {
+  return document.startsWith('{"x-antfarm-params":') && !Object.hasOwn(JSON.parse(document) as object, "params");
+}
+
+/** JSON that a program has sent as one line gets indented. */
+export function readable(document: string): string {
+  try {
+    return document.trim().includes("\n") ? document : JSON.stringify(parseExact(document), null, 2);
+  } catch {
+    return document;
+  }
+}
+
 export function graphParams({ params = {} }: Schemas["Graph"]): Param[] {
   return Object.entries(params).map(([name, value]) => ({ name, value: typeof value === "string" ? value : null }));
 }

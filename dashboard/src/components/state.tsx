@@ -12,7 +12,7 @@ export type ShownState = InstanceState | Refinement;
 export type ShownCounts = Counts & Record<Refinement, number>;
 
 const TONES: Record<Tone, string[]> = {
-  good: ["succeeded", "passed", "leader", "active"],
+  good: ["succeeded", "passed", "leader", "active", "ok"],
   busy: ["running", "assigned", "open"],
   warn: [
     "needs_approval",
@@ -24,8 +24,9 @@ const TONES: Record<Tone, string[]> = {
     "interrupted",
     "rejected",
     "aborted",
+    "late",
   ],
-  bad: ["failed", "expired", "lost", "timed_out", "refused", "revoked", "unreachable"],
+  bad: ["failed", "failing", "expired", "lost", "timed_out", "refused", "revoked", "unreachable"],
   mild: ["tolerated"],
   idle: [],
 };
@@ -50,12 +51,6 @@ export const STATES = SHOWN_STATES.filter((state) => state !== "tolerated" && st
 
 export function isFailure(state: string): boolean {
   return state === "failed" || state === "expired";
-}
-
-/** Whether a graph has failures, and tolerates all of them. */
-export function toleratesAll({ nodes, flow }: Schemas["Graph"]): boolean {
-  const { tolerated = 0, failed_parents = 0 } = flow ?? {};
-  return tolerated > 0 && nodes.failed + nodes.expired === tolerated + failed_parents;
 }
 
 /** Counts the approvals apart from other waiting instances, and all failures as tolerated if they are. */

@@ -1,17 +1,21 @@
-// One graph: its summary, its three views and the panel of the selected node.
+// One graph: its summary, its views and the panel of the selected node.
 
 import type { JSX } from "preact";
 import { useMemo, useState } from "preact/hooks";
 import { api, call } from "../api/client";
+import { may } from "../api/connection";
 import { usePoll } from "../api/poll";
 import type { Schemas } from "../api/types";
 import { Loaded } from "../components/feedback";
 import { Badge } from "../components/state";
 import { count } from "../format";
+import { LogView } from "../node/log-view";
 import { GroupPanel } from "../node/members";
 import { NodePanel } from "../node/node";
-import { linkWith, route } from "../router";
+import { route, viewLink } from "../router";
 import { GraphActions } from "./actions";
+import { RunAgain } from "./again";
+import { Definition } from "./definition";
 import { Gantt } from "./gantt";
 import { expand, group } from "./grouping";
 import { ARCHIVE_MS } from "./list";
@@ -20,7 +24,7 @@ import { Picture } from "./picture";
 import { Breadcrumbs, prefixOf } from "./sub-graph";
 import { Summary } from "./summary";
 
-const VIEWS = { picture: "Picture", timeline: "Timeline", nodes: "Nodes" };
+const VIEWS = { picture: "Picture", timeline: "Timeline", nodes: "Nodes", definition: "Definition" };
 /** A finished graph changes only with its run, which the summary shows. */
 const [RUNNING_MS, FINISHED_MS] = [1_000, 60_000];
 
@@ -58,7 +62,9 @@ export function Graph({ id }: { id: string }): JSX.Element {
 function Views({ graph }: { graph: Schemas["Graph"] }): JSX.Element {
   const { id } = graph;
   const { node, parent, group: selected, view: wanted = "" } = route.value.query;
-  const view = Object.hasOwn(VIEWS, wanted) ? wanted : "picture";
+  const canRunAgain = graph.finished_at != null && !graph.archived && may("submit");
+  const views = { ...VIEWS, ...(node !== undefined && { log: "Log" }), ...(canRunAgain && { again: "Run again" }) };
+  const view = Object.hasOwn(views, wanted) ? wanted : "picture";
   const polling = {
     id,
     everyMs: graph.finished_at ? FINISHED_MS : RUNNING_MS,
@@ -83,18 +89,17 @@ function Views({ graph }: { graph: Schemas["Graph"] }): JSX.Element {
     <div class="split">
       <section class="card views" aria-label="Graph">
         <nav class="tabs" aria-label="Views">
-          {Object.entries(VIEWS).map(([name, title]) => (
-            <a
-              key={name}
-              href={linkWith({ view: name, state: undefined, after: undefined, from: undefined, to: undefined })}
-              aria-current={name === view ? "page" : undefined}
-            >
+          {Object.entries(views).map(([name, title]) => (
+            <a key={name} href={viewLink(name)} aria-current={name === view ? "page" : undefined}>
               {title}
             </a>
           ))}
         </nav>
-        {parent && view !== "timeline" && <Breadcrumbs graph={id} parent={parent} />}
+        {parent && ["picture", "nodes"].includes(view) && <Breadcrumbs graph={id} parent={parent} />}
         {view === "timeline" && <Gantt {...polling} everyMs={2 * polling.everyMs} />}
+        {view === "log" && node !== undefined && <LogView key={node} {...polling} node={node} />}
+        {view === "definition" && <Definition graph={graph} />}
+        {view === "again" && <RunAgain graph={graph} />}
         {view === "nodes" && <Nodes {...polling} />}
         {view === "picture" && (
           <Loaded from={structure}>
@@ -118,11 +123,11 @@ function Views({ graph }: { graph: Schemas["Graph"] }): JSX.Element {
           </Loaded>
         )}
       </section>
-      {node !== undefined ? (
-        <NodePanel key={node} graph={graph} name={node} isBesidePicture={view === "picture"} nodes={nodes ?? []} />
-      ) : (
-        box && <GroupPanel key={selected} box={box} nodes={nodes ?? []} progress={progress.data ?? []} />
-      )}
+      {node !== undefined
+        ? !["log", "again"].includes(view) && (
+            <NodePanel key={node} graph={graph} name={node} isBesidePicture={view === "picture"} nodes={nodes ?? []} />
+          )
+        : box && <GroupPanel key={selected} box={box} nodes={nodes ?? []} progress={progress.data ?? []} />}
     </div>
   );
 }

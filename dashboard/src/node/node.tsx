@@ -10,14 +10,14 @@ import { Loaded, Message } from "../components/feedback";
 import { Json, parseExact } from "../components/json";
 import { Facts, Table, Tags } from "../components/layout";
 import { Badge, shownState, tone } from "../components/state";
-import { bytes, count, duration, time, words } from "../format";
+import { bytes, count, duration, instanceName, time, words } from "../format";
 import { Retry } from "../graphs/actions";
 import { SubGraph } from "../graphs/sub-graph";
 import { AttemptUsage, NodeResources } from "../resources";
 import { linkWith, nodeLink, route } from "../router";
 import { Approval } from "./approval";
 import { Condition } from "./condition";
-import { Decide } from "./decide";
+import { Decide, MarkDone } from "./decide";
 import { Files } from "./files";
 import { Log } from "./log";
 import { Instances } from "./members";
@@ -56,7 +56,7 @@ export function NodePanel({
     if (isElsewhere) location.replace(linkWith({ parent }));
   }, [isElsewhere, parent]);
   return (
-    <Panel title={name} state={polled.data && shownState(polled.data)}>
+    <Panel title={polled.data ? instanceName(polled.data) : name} state={polled.data && shownState(polled.data)}>
       <Loaded from={polled}>
         {(node) => (
           <>
@@ -131,13 +131,18 @@ function Instance({ graph, node, everyMs }: { graph: Graph; node: Node; everyMs:
   return (
     <>
       {status.value === "live" && !node.flow?.approval?.pending && (
-        <Loaded from={explanation}>{(data) => <Explanation of={data} flow={node.flow} />}</Loaded>
+        <Loaded from={explanation}>{(data) => <Explanation of={data} node={node} />}</Loaded>
       )}
       {graph.finished_at != null &&
         !graph.archived &&
         graph.state !== "succeeded" &&
         node.state !== "succeeded" &&
-        !node.flow?.tolerated && <Retry key={graph.run} graph={graph} />}
+        !node.flow?.tolerated && (
+          <div class="actions">
+            <Retry key={graph.run} graph={graph} />
+            {node.state === "failed" && last && <MarkDone key={`done-${last.fence}`} node={node} fence={last.fence} />}
+          </div>
+        )}
       {node.state === "needs_decision" && last && last.state !== "open" && (
         <Decide key={last.fence} node={node} attempt={last} isStopped={!["running", "paused"].includes(graph.state)} />
       )}
@@ -201,7 +206,12 @@ function Instance({ graph, node, everyMs }: { graph: Graph; node: Node; everyMs:
           )}
           {shown.details?.warning && <p class="callout warn">The attempt warns: {shown.details.warning}</p>}
           {shown.details?.keep_error && <p class="muted">The attempt kept no files: {shown.details.keep_error}</p>}
-          <h3>Log of attempt {older + attempts.indexOf(shown) + 1}</h3>
+          <div class="subtitle">
+            <h3>Log of attempt {older + attempts.indexOf(shown) + 1}</h3>
+            <a href={linkWith({ view: "log", attempt: shown === last ? undefined : String(shown.fence) })}>
+              Full width and search
+            </a>
+          </div>
           <Log key={shown.fence} path={{ ...params.path, fence: shown.fence }} fallback={shown.message} />
         </>
       )}
@@ -222,10 +232,10 @@ function Flow({ graph, node }: { graph: Graph; node: Node }): JSX.Element {
 
 function Explanation({
   of: { state, explanation, change, foragers = [] },
-  flow,
+  node: { flow, cause },
 }: {
   of: Schemas["ExplanationView"];
-  flow?: Schemas["NodeFlow"];
+  node: Node;
 }): JSX.Element {
   return (
     <div
@@ -234,6 +244,8 @@ function Explanation({
       aria-label="Explanation"
       tabIndex={0}
     >
+      {/* A long explanation is the end of a log, whose telling line would be out of sight. */}
+      {cause && explanation.includes("\n") && <strong>{cause}</strong>}
       <p>
         <Message text={explanation} />
       </p>
@@ -273,6 +285,7 @@ function Definition({ node }: { node: Node }): JSX.Element {
       <h3>Definition</h3>
       <Facts
         of={{
+          Id: node.item != null && <code>{node.id}</code>,
           Tool: node.tool,
           ...(!approval &&
             !sub_graph && {

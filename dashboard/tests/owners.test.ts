@@ -42,7 +42,7 @@ test("a graph runs again with another parameter, under its id and as a new graph
     check: { run: "[ $DAY != sun ]", args: { DAY: { $param: "day" } }, after: ["pay"] },
   };
   const data = { id: "bill", params: { day: "sun" }, nodes };
-  await expect.poll(async () => (await page.request.post("v1/graphs", { data })).ok()).toBe(true);
+  await cluster.run("submit", cluster.write("bill.json", JSON.stringify(data)));
   const heading = page.getByRole("heading", { level: 1 });
   await page.goto("#/graphs/bill?view=again");
   await page.getByLabel("day", { exact: true }).fill("mon");

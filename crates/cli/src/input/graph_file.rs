@@ -21,6 +21,10 @@ use crate::output::{hints, words};
 /// Graphs whose JSON is longer than this are sent as NDJSON.
 const NDJSON_FROM_BYTES: usize = 8 << 20;
 
+/// The first field of a body may have the text as written, which the cluster keeps up to this size.
+const WRITTEN_KEY: &str = "x-antfarm-document";
+const MAX_WRITTEN_BYTES: usize = 64 << 10;
+
 /// Generous limits for local validation. The cluster applies its own, which may be lower.
 const LOCAL_LIMITS: Limits = Limits {
     graph_bytes: 256 << 20,
@@ -160,9 +164,11 @@ impl Submission {
     pub(crate) async fn send(&self, client: &Client) -> anyhow::Result<SubmittedGraph> {
         let options = view!(SubmitOptions { bundle: self.bundle.as_ref().map(|bundle| bundle.digest) });
         let submit = || async {
-            match client.submit_graph_with(self.body_with_params(), self.media_type(), options).await {
+            match client.submit_graph_with(self.annotated_body(), self.media_type(), options).await {
                 // Release 0.1.0 refuses fields that start with `x-`.
-                Err(ClientError::Refused(problem)) if problem.faults.iter().any(|it| it.path == GIVEN_PARAMS_KEY) => {
+                Err(ClientError::Refused(problem))
+                    if problem.faults.iter().any(|it| [GIVEN_PARAMS_KEY, WRITTEN_KEY].contains(&it.path.as_str())) =>
+                {
                     client.submit_graph_with(self.body.clone(), self.media_type(), options).await
                 }
                 answer => answer,
@@ -183,7 +189,7 @@ impl Submission {
     /// Continues the graph of the same id with this document and its bundle.
     pub(crate) async fn revise(&self, client: &Client, options: &RunOptions) -> Result<GraphRetry, ClientError> {
         let (id, bundle) = (self.graph.id.as_str(), self.bundle.as_ref().map(|bundle| bundle.digest));
-        let revise = || client.revise_graph(id, (self.body_with_params(), self.media_type()), bundle, options);
+        let revise = || client.revise_graph(id, (self.annotated_body(), self.media_type()), bundle, options);
         self.with_bundle(client, revise).await
     }
 
@@ -207,12 +213,16 @@ impl Submission {
         if self.is_ndjson { "application/x-ndjson" } else { "application/json" }
     }
 
-    /// The body with a record of the parameters that it has substituted, for a later revision.
-    fn body_with_params(&self) -> String {
-        match self.body.strip_prefix('{').filter(|_| !self.graph.params.is_empty()) {
-            Some(fields) => format!("{{\"{GIVEN_PARAMS_KEY}\":{},{fields}", serde_json::json!(self.graph.params)),
-            None => self.body.clone(),
-        }
+    /// The body with the text as written and the parameters that it has substituted, for a later revision.
+    fn annotated_body(&self) -> String {
+        let Some(fields) = self.body.strip_prefix('{') else { return self.body.clone() };
+        let params = Some(&self.graph.params).filter(|params| !params.is_empty());
+        let text = self.text.as_deref().filter(|text| text.len().max(self.body.len()) <= MAX_WRITTEN_BYTES);
+        let is_kept = params.is_some() || self.graph.nodes.iter().any(antfarm_model::NodeDefinition::runs_shell);
+        let text = text.filter(|_| is_kept).and_then(|text| std::str::from_utf8(text).ok());
+        let text = text.map(|text| format!("\"{WRITTEN_KEY}\":{},", serde_json::json!(text)));
+        let params = params.map(|params| format!("\"{GIVEN_PARAMS_KEY}\":{},", serde_json::json!(params)));
+        format!("{{{}{}{fields}", text.unwrap_or_default(), params.unwrap_or_default())
     }
 
     /// Prints and returns the warnings about the text, and those of the cluster that do not repeat them.

@@ -11,6 +11,7 @@ pub(crate) mod resume;
 pub(crate) mod retry;
 pub(crate) mod retry_plan;
 pub(crate) mod snapshot;
+mod source;
 pub(crate) mod structure;
 pub(crate) mod submit;
 pub(crate) mod timeline;

@@ -28,9 +28,6 @@ use crate::capacity::watermarks::{Demand, format_size};
 /// and too short to count as a watcher.
 const MAX_WAIT: Duration = Duration::from_millis(200);
 
-/// The size of the largest document that a graph keeps as text.
-const MAX_KEPT_DOCUMENT_BYTES: usize = 64 << 10;
-
 /// Submits a graph. Returns 201 if it is new, and 200 for an identical resubmission.
 pub(crate) async fn submit(
     api: Api,
@@ -246,9 +243,9 @@ impl Reader<'_> {
         match parsed {
             Ok((mut graph, about_text)) if uses_only(&graph, known) || was_removed(&graph) => {
                 graph.params.retain(|_, _| records_params);
-                graph.document = kept_document(body, &graph)
-                    .filter(|_| keeps_document && options.format != Format::Ndjson)
-                    .map(Into::into);
+                if keeps_document && options.format != Format::Ndjson {
+                    graph.document = super::source::to_keep(body, &graph, limits).map(Into::into);
+                }
                 let bytes = GraphSource::encode_graph(&graph);
                 let demand = Demand::of_graph(&graph, bytes.len());
                 Ok(ParsedGraph {
@@ -274,12 +271,6 @@ impl Reader<'_> {
             }
         }
     }
-}
-
-/// A graph that only calls tools is usually generated, often in large numbers, so its text is not worth the memory.
-fn kept_document<'b>(body: &'b [u8], graph: &GraphDefinition) -> Option<&'b str> {
-    let is_written = || !graph.params.is_empty() || graph.nodes.iter().any(antfarm_model::NodeDefinition::runs_shell);
-    (body.len() <= MAX_KEPT_DOCUMENT_BYTES && is_written()).then(|| std::str::from_utf8(body).ok())?
 }
 
 fn uses_only(graph: &GraphDefinition, known: &[String]) -> bool {

@@ -78,7 +78,11 @@ impl Display for Table {
         for row in &self.rows {
             f.write_str("</tr>\n<tr>")?;
             for cell in row {
-                let class = if cell.len() <= 24 { r#" class="short""# } else { "" };
+                let class = match cell.as_str() {
+                    "FAILED" => r#" class="short wrong""#,
+                    text if text.len() <= 24 => r#" class="short""#,
+                    _ => "",
+                };
                 write!(f, "<td{class}>{}</td>", Text(cell))?;
             }
         }

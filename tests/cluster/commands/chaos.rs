@@ -71,6 +71,8 @@ fn a_search_blames_the_node_that_appends_and_its_command_repeats_the_finding() {
     assert!(report["findings"][0]["command"].as_str().is_some_and(|it| it.ends_with(" --fault lose:add")), "{report}");
     let text = project.chaos(&[&options[..4], &["--yes", "--fault=lose:add"]].concat()).run().exits(1).stdout;
     assert!(text.contains("add does not survive lose:add") && text.contains("ANTFARM_IDEMPOTENCY_KEY"), "{text}");
+    let refused = project.chaos(&[&options[..4], &["--yes", "--fault=move:add"]].concat()).run().exits(2).stderr;
+    assert!(refused.contains("cannot happen to a node with `pin`"), "{refused}");
 }
 
 #[test]

@@ -96,8 +96,12 @@ impl Finding {
 
     fn text(&self) -> String {
         let lines = self.lines().into_iter().map(|(name, text)| format!("  {name}: {}\n", escape::indented(&text)));
+        format!("{}\n{}", self.title(), lines.collect::<String>())
+    }
+
+    fn title(&self) -> String {
         let faults: Vec<_> = self.faults.iter().map(Fault::to_string).collect();
-        format!("{} does not survive {}\n{}", self.node, faults.join(" with "), lines.collect::<String>())
+        format!("{} does not survive {}", self.node, faults.join(" with "))
     }
 }
 
@@ -125,9 +129,13 @@ impl Report {
             table.row(row);
         }
         let mut explained = BTreeSet::new();
-        let findings = self.findings.iter().filter(|finding| explained.insert(&finding.node)).map(Finding::text);
+        let findings: Vec<_> =
+            self.findings.iter().filter(|it| explained.insert(&it.node)).map(Finding::text).collect();
+        let omitted = (findings.len() < self.findings.len())
+            .then(|| "Only the first finding of each node is explained here; its fix may mend the others.".to_owned());
         let table = (!self.nodes.is_empty()).then(|| table.render());
-        let end = self.notes().into_iter().chain([self.verdict()]).map(|line| escape::indented(&line) + "\n");
+        let end =
+            omitted.into_iter().chain(self.notes()).chain([self.verdict()]).map(|line| escape::indented(&line) + "\n");
         table.into_iter().chain(findings).chain([end.collect()]).collect::<Vec<_>>().join("\n")
     }
 
@@ -136,7 +144,7 @@ impl Report {
         blocks.extend([Block::Heading("Nodes by fault".to_owned()), Block::Table(self.table())]);
         for finding in &self.findings {
             let rows = finding.lines().into_iter().map(|(name, text)| vec![name.to_owned(), text]).collect();
-            blocks.extend([Block::Heading(finding.node.clone()), Block::Table(Table { titles: vec!["", ""], rows })]);
+            blocks.extend([Block::Heading(finding.title()), Block::Table(Table { titles: vec!["", ""], rows })]);
         }
         let row = |trial: &Trial| {
             let joined = |text: fn(&Injected) -> String| trial.faults.iter().map(text).collect::<Vec<_>>().join("; ");

@@ -76,6 +76,7 @@ impl<'a> Search<'a> {
                 Some(it) if !kind.is_allowed_by(it.effects) => {
                     format!("that cannot happen to a node that is {}", it.effects.as_str())
                 }
+                Some(it) if *kind == Kind::Move && it.is_pinned => "that cannot happen to a node with `pin`".to_owned(),
                 Some(_) if faults[..at].iter().any(is_twin) => "a program takes only one fault in a run".to_owned(),
                 Some(_) => continue,
             };
@@ -138,6 +139,9 @@ impl<'a> Search<'a> {
                 self.durations.extend(injected.duration.map(|duration| (node.to_owned(), duration)));
                 // A program that ended too soon has only lost its result, which an earlier trial has judged.
                 let was_too_late = !injected.confirmed && fault.after.as_millis() > 1;
+                if let Some(late) = self.trials.last_mut().filter(|_| was_too_late) {
+                    late.faults[0].evidence += ", so this trial counts only as `lose`";
+                }
                 if !trial.differences.is_empty() && !was_too_late {
                     self.note(&trial);
                     return Ok(Cell { fault: kind, outcome: Outcome::Failed, evidence: injected.evidence.clone() });

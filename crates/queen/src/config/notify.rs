@@ -123,14 +123,17 @@ impl Receiver {
         let rules = [
             (self.url.is_some() == self.url_file.is_some(), "set either url or url_file"),
             (self.secret.is_some() && self.secret_file.is_some(), "set only one of secret and secret_file"),
-            (self.checked_name().is_none(), "set name to a short name, such as \"team\""),
+            (self.checked_name().is_none(), "set name to one word, such as \"team\"; only url gives a default"),
             (is_slack && self.format != Format::Slack, "Slack needs format = \"slack\""),
             (
                 needs_secret && !is_signed,
                 "JSON is signed, so set secret or secret_file to whsec_ and the output of `openssl rand -base64 32`",
             ),
             (self.heartbeat.is_some_and(|every| every < MIN_HEARTBEAT), "heartbeat must be at least 1s"),
-            (self.link.as_ref().is_some_and(|link| Secret(link.clone()).url().is_err()), "link must be a URL"),
+            (
+                self.link.as_ref().is_some_and(|link| Secret(link.clone()).url().is_err()),
+                "link must begin with https:// or http://",
+            ),
         ];
         let invalid = url.and_then(Result::err).or_else(|| self.secret.as_ref()?.key().err());
         invalid.or_else(|| rules.into_iter().find_map(|(is_broken, error)| is_broken.then_some(error))).map(Into::into)

@@ -98,7 +98,14 @@ fn failures_approvals_decisions_and_drills_get_notices_but_canaries_and_cancella
     for _ in 0..2 {
         cluster.apply(vec![NotifyCommand::SetAlarms([("quota".into(), "no room".into())].into()).into()]);
     }
-    expect![[]].assert_eq(&cluster.notices());
+    expect![[r"
+        0 graph.failed late/a: it missed its deadline
+        1 approval.waiting ask/go[0]: Ship?
+        2 decision.waiting bill/pay: its forager was lost while it may have run
+        3 drill.failed /drill-0000000000000007: kill-leader
+        4 alarm.raised /quota: no room
+    "]]
+    .assert_eq(&cluster.notices());
 }
 
 #[test]

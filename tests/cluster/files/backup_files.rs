@@ -35,6 +35,11 @@ fn back_up_again(cluster: &Cluster) -> Value {
 fn the_restore_drill_passes_until_files_that_the_backup_needs_are_released() {
     let shared = Scratch::new();
     let cluster = with_store(&shared, "backup.every = '1h'", "allow_shell = true").start();
+    // A first backup that was taken while `done` ran would hold its files too.
+    wait_until("the first backup", GRAPH_TIMEOUT, || {
+        ensure!(newest_backup(&cluster).is_object(), "there is none");
+        Ok(())
+    });
     let make = json!({"run": "echo made > out", "outputs": "out"});
     cluster.submit(&json!({"id": "done", "nodes": {"make": make}}));
     cluster.submit(&json!({"id": "open", "nodes": {"make": make, "wait": {"approval": {"prompt": "Go on?"}}}}));

@@ -46,7 +46,9 @@ async fn the_released_methods_return_the_fields_of_the_current_views() {
 
     assert_eq!(json_of(client.node_report("g", "a").await), json_of(client.show_node("g", "a").await));
     assert_eq!(json_of(client.graph_report("g").await), json_of(client.show_graph("g").await));
-    assert_eq!(json_of(client.schedule_report("s").await), json_of(client.show_schedule("s").await));
+    let mut schedule = client.show_schedule("s").await.expect("it is there");
+    assert!(schedule.health.take().is_some(), "only the current view has this field");
+    assert_eq!(json_of(client.schedule_report("s").await), json_of(Ok(schedule)));
     assert_eq!(json_of(client.backups().await), json_of(client.list_backups().await));
     assert_eq!(client.cluster_details().await.expect("it responds").status.cluster.leader, Some(1));
     assert_eq!(client.cluster_of_each().await.into_iter().flatten().count(), 1);

@@ -127,9 +127,10 @@ impl ScheduleCommand {
 }
 
 impl Command {
-    /// A [`ScheduleCommand::Apply`] without `expect_within`.
+    /// Defines a schedule without `expect_within`.
+    #[expect(deprecated, reason = "callers may match on the released variant")]
     pub fn define_schedule(definition: Schedule, bundle: Option<ContentDigest>) -> Self {
-        Self::Schedule(ScheduleCommand::Apply { definition: Arc::new(definition), bundle, expect_within: None })
+        Self::Schedule(ScheduleCommand::Define { definition: Arc::new(definition), bundle })
     }
 
     /// The encoded graph that this command submits for a schedule.

@@ -60,7 +60,7 @@ fn nodes_get_only_their_local_inputs_and_a_revision_repeats_the_readers_of_chang
     let file = project.path("g.yaml");
     let submitted = run(&cluster, &["submit", "--wait", utf8(&file)]).exits(1);
     assert!(submitted.stderr.contains("and 2 local inputs (17.0 MiB)"), "{}", submitted.stderr);
-    assert!(submitted.stderr.contains("only the nodes that name them in inputs get them"), "{}", submitted.stderr);
+    assert!(submitted.stderr.contains("only the nodes that name them in `inputs` get"), "{}", submitted.stderr);
     assert_eq!(results(&cluster, "g"), json!([BIG_BYTES.to_string(), ["1", "2"], "12"]));
     let shown = run(&cluster, &["graph", "show", "g"]).exits(0).stdout;
     assert!(shown.contains("3 files, 17.0 MiB"), "{shown}");

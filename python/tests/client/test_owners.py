@@ -86,5 +86,5 @@ def test_an_owner_learns_of_a_failed_graph_and_of_a_schedule_that_fails_and_reco
             run(cluster, "schedule", "trigger", "night")
             assert event(kind)["schedule"] == "night"
             shown = json.loads(run(cluster, "schedule", "show", "night", "--json").stdout)
-            assert (shown["health"]["status"], shown["expect_within"]) == (status, "1d2h")
+            assert (shown["health"]["status"], shown["expect_within"]) == (status, "26h")
             assert ("night" in run(cluster, "schedule", "list", "--state=unhealthy").stdout) == (status != "ok")

@@ -124,8 +124,13 @@ test("the keyboard alone searches, opens, pauses and cancels a graph", async ({ 
   const press = async (role: "link" | "button", name: string | RegExp) => {
     const target = page.getByRole(role, { name, exact: true });
     await expect(target).toBeVisible();
-    while (!(await target.evaluate((element) => element === element.ownerDocument.activeElement)))
-      await page.keyboard.press("Tab");
+    // A search by role is slow on a long page, so it is repeated only if the element has been replaced.
+    const hasFocus = (element: Element) => element.isConnected && element === element.ownerDocument.activeElement;
+    const isSettled = (element: Element) => !element.isConnected || element === element.ownerDocument.activeElement;
+    while (!(await target.evaluate(hasFocus))) {
+      const element = await target.elementHandle();
+      while (element && !(await element.evaluate(isSettled))) await page.keyboard.press("Tab");
+    }
     await page.keyboard.press("Enter");
   };
   await page.goto("#/graphs");

@@ -35,7 +35,8 @@ impl Cluster {
         let state = State::load(self.state.snapshot().records().map(Ok::<_, LoadError>)).expect("it loads");
         assert_eq!(state.outbox(), self.state.outbox());
         let lines = state.outbox().notices(0..u64::MAX).map(|(number, it)| {
-            let names = [it.graph.as_ref().or(it.schedule.as_ref()).map(|id| id.as_str()), it.subject.as_deref()];
+            let names =
+                [it.graph.as_ref().or(it.schedule.as_ref()).map(antfarm_model::Name::as_str), it.subject.as_deref()];
             format!("{number} {} {}: {}\n", it.kind.as_str(), names.map(Option::unwrap_or_default).join("/"), it.detail)
         });
         lines.collect::<Vec<_>>().concat()

@@ -13,7 +13,7 @@ import { plural, time } from "./format";
 import { Graph } from "./graphs/graph";
 import { Graphs } from "./graphs/list";
 import { Submit } from "./graphs/submit";
-import { Home } from "./home/home";
+import { Home } from "./overview/home";
 import { Login } from "./login";
 import { Pending, PendingCount } from "./pending";
 import { link, route } from "./router";

@@ -26,9 +26,9 @@ pub(super) fn assert_scenario_is_sound<T, E: Debug>(
     println!("seed {} has the scenario", found.expect("the scenario no longer occurs: adjust the faults or the seeds"));
 }
 
-/// Runs the plans of up to 12 seeds with all checkers.
+/// Runs plans with all checkers, until one has the scenario. Some scenarios need a coincidence that few seeds give.
 fn assert_plan_is_sound(plan: impl Fn(u64) -> Plan, occurs: impl Fn(&Finished) -> bool) {
-    assert_scenario_is_sound(0..12, |seed| run_checked(&plan(seed)).map_err(|violated| violated.what), occurs);
+    assert_scenario_is_sound(0..200, |seed| run_checked(&plan(seed)).map_err(|violated| violated.what), occurs);
 }
 
 /// Three queens with plain clients and these faults, each with its start and duration in milliseconds.

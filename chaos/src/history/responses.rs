@@ -1,8 +1,25 @@
 //! Parses API responses and metrics into the types of the history, for both real and simulated queens.
 
+use antfarm_client::{Answer, ClientError};
 use serde_json::Value;
 
-use super::record::{ForagerSeen, GraphShown, QueenStatus};
+use super::record::{ForagerSeen, GraphShown, QueenStatus, What};
+
+impl What {
+    /// The record that ends an operation. `life` is `None` if the queen has restarted since the request.
+    pub(crate) fn of_response(op: u64, life: Option<u32>, response: &Result<Answer, ClientError>) -> Self {
+        match response {
+            Ok(answer) => {
+                let graph = answer.json::<Value>().ok().as_ref().and_then(GraphShown::read);
+                Self::Ok { op, status: answer.status.as_u16(), index: answer.index.unwrap_or(0), life, graph }
+            }
+            Err(ClientError::Refused(problem)) if problem.status < 500 => {
+                Self::Fail { op, status: problem.status, index: 0, problem: problem.kind().to_owned() }
+            }
+            Err(error) => Self::Info { op, why: error.to_string() },
+        }
+    }
+}
 
 impl GraphShown {
     /// Parses a response body that describes one graph.

@@ -6,7 +6,6 @@ use std::time::Duration;
 
 use antfarm_client::{Answer, Ask, Client, ClientError};
 use antfarm_env::{Env, Net};
-use serde_json::Value;
 use tokio::sync::watch;
 
 use super::clock::{Clocks, Time, env};
@@ -17,7 +16,7 @@ use super::ledger::{LEDGER, Ledger};
 use super::machine::Machine;
 use super::network::{Fabric, Host};
 use super::process::SimulatedProcess;
-use crate::history::{Call, GraphShown, Phase, What};
+use crate::history::{Call, Phase, What};
 use crate::random::Random;
 use crate::work::{RequestOutcome, Submitted, request};
 
@@ -236,20 +235,11 @@ impl Harness {
         let life = self.start_count(queen);
         records.write(What::Invoke { op, queen, call: call.clone() });
         let response = request.await;
-        records.write(match &response {
-            Ok(answer) => {
-                let graph = answer.json::<Value>().ok().as_ref().and_then(GraphShown::read);
-                if let (Call::Submit { .. }, Some(graph)) = (call, &graph) {
-                    self.submitted().acknowledged.insert(graph.id.clone());
-                }
-                let life = Some(life).filter(|life| *life == self.start_count(queen));
-                What::Ok { op, status: answer.status.as_u16(), index: answer.index.unwrap_or(0), life, graph }
-            }
-            Err(ClientError::Refused(problem)) if problem.status < 500 => {
-                What::Fail { op, status: problem.status, index: 0, problem: problem.kind().to_owned() }
-            }
-            Err(error) => What::Info { op, why: error.to_string() },
-        });
+        let what = What::of_response(op, Some(life).filter(|life| *life == self.start_count(queen)), &response);
+        if let (Call::Submit { .. }, What::Ok { graph: Some(graph), .. }) = (call, &what) {
+            self.submitted().acknowledged.insert(graph.id.clone());
+        }
+        records.write(what);
         response
     }
 }

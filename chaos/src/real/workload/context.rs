@@ -2,11 +2,10 @@
 
 use antfarm_client::{Answer, Ask, Client, ClientError};
 use antfarm_env::{Env, Net, SystemEnvironment, TcpNetwork};
-use serde_json::Value;
 use tokio::sync::watch;
 
 use super::decider::decide_all_in;
-use crate::history::{Call, Document, GraphShown, RecordWriter, Revision, What, WorkflowEvent};
+use crate::history::{Call, Document, RecordWriter, Revision, What, WorkflowEvent};
 use crate::random::Random;
 use crate::real::harness::{Harness, TIMEOUT};
 use crate::work::files::with_bundle;
@@ -68,17 +67,8 @@ impl OperatorContext for RealContext<'_> {
         let op = self.harness.invoke(&mut self.records, queen, call);
         let client = self.client_of([queen]);
         let response = with_bundle(&client, call.bundle(), || client.ask(&ask)).await;
-        self.records.write(match &response {
-            Ok(answer) => {
-                let graph = answer.json::<Value>().ok().as_ref().and_then(GraphShown::read);
-                let life = Some(life).filter(|life| *life == cluster.start_count(queen));
-                What::Ok { op, status: answer.status.as_u16(), index: answer.index.unwrap_or(0), life, graph }
-            }
-            Err(ClientError::Refused(problem)) if problem.status < 500 => {
-                What::Fail { op, status: problem.status, index: 0, problem: problem.kind().to_owned() }
-            }
-            Err(error) => What::Info { op, why: error.to_string() },
-        });
+        let life = Some(life).filter(|life| *life == cluster.start_count(queen));
+        self.records.write(What::of_response(op, life, &response));
         response
     }
 

@@ -2,7 +2,7 @@
 
 import { execFile, spawn, type ChildProcess } from "node:child_process";
 import { once } from "node:events";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { resolve } from "node:path";
 import process from "node:process";
@@ -194,10 +194,28 @@ export const test = base.extend<{ options: string; cluster: Cluster }>({
       const isQueen = ["127.0.0.1", "localhost"].includes(hostname) && ports.includes(port);
       if (!(cluster.proxy ? `${request.url()}/`.startsWith(cluster.proxy) : isQueen)) errors.push(request.url());
     });
+    if (process.env.FRESH_PAGE) await serveFreshPage(page, cluster);
     await use(page);
     expect(errors).toEqual([]);
   },
 });
+
+/** Replaces the page that the binary embeds, and its policy, with those of the last `npm run build`. */
+async function serveFreshPage(page: Page, cluster: Cluster): Promise<void> {
+  // A replaced page does not count as loaded from loopback, so it needs a permission to reach the other queens.
+  for (const { http } of cluster.queens)
+    await page.context().grantPermissions(["local-network-access"], { origin: http });
+  const built = (extension: string): string => readFileSync(`../crates/queen/assets/dashboard.${extension}`, "utf8");
+  await page.route(
+    ({ pathname }) => pathname === "/",
+    async (route) => {
+      const served = (await route.fetch()).headers()["content-security-policy"];
+      const members = served.split("connect-src 'self'")[1];
+      const headers = { "content-security-policy": built("csp").trimEnd() + members };
+      await route.fulfill({ contentType: "text/html", headers, body: built("html") });
+    },
+  );
+}
 
 /** A command that runs until the test creates this file. */
 export function until(file: string): string {

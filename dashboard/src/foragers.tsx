@@ -3,16 +3,18 @@
 import type { JSX } from "preact";
 import { api, call } from "./api/client";
 import { overview } from "./api/connection";
+import { useItems } from "./api/items";
 import { usePoll } from "./api/poll";
 import type { Schemas } from "./api/types";
 import { Action } from "./components/action";
 import { Empty, Loaded } from "./components/feedback";
 import { Facts, Pager, StateFilter, Table, Tags } from "./components/layout";
 import { Badge, Meter } from "./components/state";
-import { count, duration, plural, words } from "./format";
+import { count, duration, instanceName, plural, words } from "./format";
 import { Allocation, ENFORCEMENT, ToolUsage } from "./resources";
 import { link, route } from "./router";
 
+type Held = Pick<Schemas["HeldView"], "graph" | "node" | "index">;
 type Details = Schemas["Forager"];
 
 const STATES: Schemas["ForagerState"][] = ["ready", "draining", "suspect", "lost", "quarantined", "stopped", "revoked"];
@@ -154,14 +156,24 @@ export function Forager({ name }: { name: string }): JSX.Element {
 }
 
 function Attempts({ attempts }: { attempts: Schemas["HeldView"][] }): JSX.Element {
+  // The index 0 also stands for a node that is no array, so both of its possible ids are looked up.
+  const ids = ({ node, index }: Held): string[] => [`${node}[${index}]`, ...(index ? [] : [node])];
+  const itemOf = useItems(attempts.flatMap((one) => ids(one).map((id) => ({ graph: one.graph, id }))));
+  const instanceLink = (attempt: Held): JSX.Element => {
+    const { graph, node, index } = attempt;
+    const id = ids(attempt).find((id) => itemOf({ graph, id }) !== undefined) ?? (index ? `${node}[${index}]` : node);
+    return (
+      <a href={link(["graphs", graph], { node: id })} title={id}>
+        {instanceName({ id, item: itemOf({ graph, id }) })}
+      </a>
+    );
+  };
   if (attempts.length === 0) return <Empty>This forager has no open attempts.</Empty>;
   return (
     <Table label="Open attempts" headings={["Node", "Graph", "State", ">Index", ">Fencing token"]}>
       {attempts.map(({ graph, node, index, fence, started, cancelled }) => (
         <tr key={[graph, node, index, fence].join()}>
-          <th scope="row">
-            <a href={link(["graphs", graph], { node: index ? `${node}[${index}]` : node })}>{node}</a>
-          </th>
+          <th scope="row">{instanceLink({ graph, node, index })}</th>
           <td>{graph}</td>
           <td>
             <Badge state={cancelled ? "stopping" : started ? "running" : "assigned"} />

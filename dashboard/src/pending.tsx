@@ -2,12 +2,13 @@
 
 import type { JSX } from "preact";
 import { api, call } from "./api/client";
+import { useItems } from "./api/items";
 import { usePoll } from "./api/poll";
 import type { Schemas } from "./api/types";
 import { Empty, Loaded } from "./components/feedback";
 import { Pager, Table } from "./components/layout";
 import { Badge } from "./components/state";
-import { count, plural, time } from "./format";
+import { count, instanceName, plural, time } from "./format";
 import { Answer } from "./node/approval";
 import { link, linkWith, route } from "./router";
 
@@ -60,23 +61,24 @@ export function Pending(): JSX.Element {
 }
 
 export function PendingTable({ pending }: { pending: Schemas["Pending"][] }): JSX.Element {
+  const itemOf = useItems(pending);
   return (
     <Table label="Pending" headings={["Node", "Needs", "Question or cause", ">Deadline", ">Actions"]} stacks>
       {pending.map((one) => (
-        <Row key={[one.graph, one.id, one.run].join()} of={one} />
+        <Row key={[one.graph, one.id, one.run].join()} of={one} item={itemOf(one)} />
       ))}
     </Table>
   );
 }
 
-function Row({ of }: { of: Schemas["Pending"] }): JSX.Element {
+function Row({ of, item }: { of: Schemas["Pending"]; item?: string }): JSX.Element {
   const { kind, graph, id, prompt, deadline } = of;
   const panel = link(["graphs", graph], { node: id });
   return (
     <tr>
       <th scope="row">
-        <a href={panel}>
-          {graph}/{id}
+        <a href={panel} title={id}>
+          {graph}/{instanceName({ id, item })}
         </a>
       </th>
       <td>
@@ -84,7 +86,9 @@ function Row({ of }: { of: Schemas["Pending"] }): JSX.Element {
       </td>
       <td class="prose">{prompt}</td>
       <td class={deadline ? "number" : "number blank"}>{deadline ? `until ${time(deadline)}` : "–"}</td>
-      <td class="number">{kind === "approval" ? <Answer to={of} /> : <a href={panel}>Review the attempt</a>}</td>
+      <td class="number">
+        {kind === "approval" ? <Answer to={{ ...of, item }} /> : <a href={panel}>Review the attempt</a>}
+      </td>
     </tr>
   );
 }

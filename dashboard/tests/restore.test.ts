@@ -9,7 +9,7 @@ test("an operator reviews a restore, waives a passed deadline and finds the inst
 }) => {
   await cluster.submit("payroll", {
     check: { run: until("checked") },
-    pay: { tool: "pay", args: "<b>ann</b>", after: ["check"] },
+    pay: { tool: "pay", for_each: ["ann"], args: "<b>ann</b>", after: ["check"] },
   });
   await cluster.submit("late", {
     work: { run: until("worked"), deadline: "6s" },
@@ -39,6 +39,6 @@ test("an operator reviews a restore, waives a passed deadline and finds the inst
   expect(JSON.parse(await cluster.run("graph", "show", "late", "--json")).state).toMatch(/running|succeeded/);
 
   await expect(table("Instances to decide")).toContainText(/pay.*payroll.*succeeded/);
-  await table("Instances to decide").getByRole("link", { name: "pay" }).click();
+  await table("Instances to decide").getByRole("link", { name: "pay (ann)" }).click();
   await expect(page.getByText("needs decision").first()).toBeVisible();
 });

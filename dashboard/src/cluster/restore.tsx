@@ -3,13 +3,14 @@
 import type { ComponentChildren, JSX } from "preact";
 import { api, call } from "../api/client";
 import { epoch } from "../api/connection";
+import { useItems } from "../api/items";
 import { usePoll } from "../api/poll";
 import type { Schemas } from "../api/types";
 import { Action, field } from "../components/action";
 import { Empty, Loaded } from "../components/feedback";
 import { Facts, Table } from "../components/layout";
 import { Badge } from "../components/state";
-import { count, duration, plural, time } from "../format";
+import { count, duration, instanceName, plural, time } from "../format";
 import { link } from "../router";
 
 type Review = Schemas["RestoreReview"];
@@ -43,6 +44,9 @@ function Pending(): JSX.Element | null {
 
 export function Restore(): JSX.Element {
   const polled = usePoll("restore", () => review(true), POLL_MS);
+  const itemOf = useItems(
+    polled.data?.undecided.slice(0, MAX_ROWS).map(({ graph, node }) => ({ graph, id: node })) ?? [],
+  );
   return (
     <>
       <h1>Restore review</h1>
@@ -58,7 +62,9 @@ export function Restore(): JSX.Element {
               {({ graph, node, reported, fence }) => (
                 <>
                   <th scope="row">
-                    <a href={link(["graphs", graph], { node })}>{node}</a>
+                    <a href={link(["graphs", graph], { node })} title={node}>
+                      {instanceName({ id: node, item: itemOf({ graph, id: node }) })}
+                    </a>
                   </th>
                   <td>{graph}</td>
                   <td>

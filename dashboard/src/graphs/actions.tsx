@@ -64,8 +64,16 @@ async function cancel(id: string, cleanup?: boolean): Promise<string> {
   return state === "running" ? `Cancelled ${id}. Its clean-up is running.` : `Cancelled ${id}.`;
 }
 
-/** Retries what did not succeed, or with `from` also that node and everything after it. */
-export function Retry({ graph: { id, run }, from }: { graph: Graph; from?: string }): JSX.Element {
+/** Retries what did not succeed, or with `from` also that node and everything after it. `name` is how `from` is shown. */
+export function Retry({
+  graph: { id, run },
+  from,
+  name = from,
+}: {
+  graph: Graph;
+  from?: string;
+  name?: string;
+}): JSX.Element {
   const [needsConsent, setNeedsConsent] = useState(false);
   const retry = async (form: FormData): Promise<string> => {
     const body = { run, from, repeat_irrevocable: form.has("repeat") };
@@ -82,11 +90,11 @@ export function Retry({ graph: { id, run }, from }: { graph: Graph; from?: strin
     <Action
       label={from ? "Rerun from here" : "Retry"}
       needs="submit"
-      question={from ? `Rerun ${id} from ${from}?` : `Retry ${id}?`}
+      question={name ? `Rerun ${id} from ${name}?` : `Retry ${id}?`}
       run={retry}
     >
       <p>
-        {from ? `${from} and everything after it run again and lose their results.` : "Results are kept."} Nodes that
+        {name ? `${name} and everything after it run again and lose their results.` : "Results are kept."} Nodes that
         did not succeed run again.
       </p>
       {needsConsent && (

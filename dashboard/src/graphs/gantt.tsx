@@ -3,15 +3,17 @@
 import type { JSX } from "preact";
 import { api, call } from "../api/client";
 import { epoch } from "../api/connection";
+import { useItems } from "../api/items";
 import { usePoll } from "../api/poll";
 import type { Schemas } from "../api/types";
 import { Empty, Loaded } from "../components/feedback";
 import { tone } from "../components/state";
-import { count, duration, plural, shortName, time, words } from "../format";
+import { count, duration, instanceName, plural, shortName, time, words } from "../format";
 import { link, linkWith, nodeLink, route } from "../router";
 
 type Timeline = Schemas["Timeline"];
 type Attempt = Schemas["TimelineAttempt"];
+type ItemOf = (id: string) => string | undefined;
 
 const [MIN_LANE, MAX_LANE, ROW_HEIGHT, LOAD_HEIGHT] = [2, 18, 120, 56];
 const TICKS_S = [0.001, 0.005, 0.02, 0.1, 0.5, 1, 2, 5, 10, 30, 60, 120, 300, 600, 1800, 3600, 10800, 21600, 86400];
@@ -19,7 +21,17 @@ const TICKS_S = [0.001, 0.005, 0.02, 0.1, 0.5, 1, 2, 5, 10, 30, 60, 120, 300, 60
 const [LABEL_HEIGHT, LABEL_WIDTH] = [13, 4];
 const MAX_TICKS = 8;
 
-export function Gantt({ id, everyMs, revision }: { id: string; everyMs: number; revision: string }): JSX.Element {
+export function Gantt({
+  id,
+  run,
+  everyMs,
+  revision,
+}: {
+  id: string;
+  run?: number;
+  everyMs: number;
+  revision: string;
+}): JSX.Element {
   const [from_ms, to_ms] = [route.value.query.from, route.value.query.to].map((ms) =>
     ms && /^\d{1,15}$/.test(ms) ? Number(ms) : undefined,
   );
@@ -31,13 +43,20 @@ export function Gantt({ id, everyMs, revision }: { id: string; everyMs: number; 
     [revision, from_ms, to_ms].join(),
   );
   const history = usePoll(String(epoch.value), () => call(api.GET("/v1/cluster/history")), 30_000);
+  const attempts = timeline.data?.foragers.flatMap((forager) => forager.attempts) ?? [];
+  const unusualFirst = attempts.toSorted((a, b) => Number(isUsual(a)) - Number(isUsual(b)));
+  const itemOf = useItems(unusualFirst.map((attempt) => ({ graph: id, run, id: attempt.id })));
   return (
     <>
       {from_ms !== undefined && <a href={linkWith({ from: undefined, to: undefined })}>Show the whole timeline</a>}
       <Loaded from={timeline}>
         {(data) =>
           data.total_attempts > 0 ? (
-            <Chart timeline={data} leaders={history.data?.leaders ?? []} />
+            <Chart
+              timeline={data}
+              leaders={history.data?.leaders ?? []}
+              itemOf={(one) => itemOf({ graph: id, run, id: one })}
+            />
           ) : (
             <Empty>No attempt ran in this time. A node's panel explains why it waits.</Empty>
           )
@@ -47,7 +66,15 @@ export function Gantt({ id, everyMs, revision }: { id: string; everyMs: number; 
   );
 }
 
-function Chart({ timeline, leaders }: { timeline: Timeline; leaders: Schemas["LeaderRecord"][] }): JSX.Element {
+function Chart({
+  timeline,
+  leaders,
+  itemOf,
+}: {
+  timeline: Timeline;
+  leaders: Schemas["LeaderRecord"][];
+  itemOf: ItemOf;
+}): JSX.Element {
   const { start_ms, end_ms, foragers, summarized, total_attempts, total_foragers } = timeline;
   const length = end_ms - start_ms;
   const percent = (at: number): number => Math.min(Math.max((at - start_ms) / length, 0), 1) * 100;
@@ -81,7 +108,7 @@ function Chart({ timeline, leaders }: { timeline: Timeline; leaders: Schemas["Le
           ))}
         </div>
         {foragers.map((forager) => (
-          <Row key={forager.name} forager={forager} percent={percent} peak={peak} />
+          <Row key={forager.name} forager={forager} percent={percent} peak={peak} itemOf={itemOf} />
         ))}
       </div>
       <p class="legend">
@@ -125,10 +152,12 @@ function Row({
   forager,
   percent,
   peak,
+  itemOf,
 }: {
   forager: Schemas["TimelineForager"];
   percent: (at: number) => number;
   peak: number;
+  itemOf: ItemOf;
 }): JSX.Element {
   const { name, attempts, load, total_attempts } = forager;
   const lanes = assignLanes(attempts);
@@ -160,12 +189,13 @@ function Row({
         {attempts.map(({ id, number, state, epoch, assigned_ms, closed_ms }, position) => {
           const [x, y] = [percent(assigned_ms), top + (lanes[position] ?? 0) * laneHeight];
           const outcome = closed_ms == null ? "running" : `${words(state)} after ${duration(closed_ms - assigned_ms)}`;
-          const label = `${id}, attempt ${number}: ${outcome}, assigned in epoch ${epoch}`;
+          const item = itemOf(id);
+          const label = `${instanceName({ id, item })}, attempt ${number}: ${outcome}, assigned in epoch ${epoch}`;
           // The node list leads to every attempt, so only unusual ones are tab stops.
-          const isUsual = number === 1 && ["succeeded", "open"].includes(state);
+          const tabIndex = isUsual({ number, state }) ? -1 : 0;
           const width = Math.max(percent(closed_ms ?? Infinity) - x, 0.3);
           return (
-            <a key={`${id}/${number}`} href={nodeLink(id)} tabindex={isUsual ? -1 : 0} class={tone(state)}>
+            <a key={`${id}/${number}`} href={nodeLink(id)} tabindex={tabIndex} class={tone(state)}>
               <svg
                 role="img"
                 aria-label={label}
@@ -178,7 +208,7 @@ function Row({
                 <rect width="100%" height="100%" />
                 {laneHeight >= LABEL_HEIGHT && width >= LABEL_WIDTH && (
                   <text x={7} y="50%">
-                    {shortName(id)}
+                    {instanceName({ id: shortName(id), item })}
                   </text>
                 )}
               </svg>
@@ -189,6 +219,10 @@ function Row({
       </svg>
     </div>
   );
+}
+
+function isUsual({ number, state }: Pick<Attempt, "number" | "state">): boolean {
+  return number === 1 && ["succeeded", "open"].includes(state);
 }
 
 /** Puts each attempt into the first lane that is free at its assignment. */

@@ -96,7 +96,7 @@ function Views({ graph }: { graph: Schemas["Graph"] }): JSX.Element {
           ))}
         </nav>
         {parent && ["picture", "nodes"].includes(view) && <Breadcrumbs graph={id} parent={parent} />}
-        {view === "timeline" && <Gantt {...polling} everyMs={2 * polling.everyMs} />}
+        {view === "timeline" && <Gantt {...polling} run={graph.run} everyMs={2 * polling.everyMs} />}
         {view === "log" && node !== undefined && <LogView key={node} {...polling} node={node} />}
         {view === "definition" && <Definition graph={graph} />}
         {view === "again" && <RunAgain graph={graph} />}
@@ -127,7 +127,9 @@ function Views({ graph }: { graph: Schemas["Graph"] }): JSX.Element {
         ? !["log", "again"].includes(view) && (
             <NodePanel key={node} graph={graph} name={node} isBesidePicture={view === "picture"} nodes={nodes ?? []} />
           )
-        : box && <GroupPanel key={selected} box={box} nodes={nodes ?? []} progress={progress.data ?? []} />}
+        : box && (
+            <GroupPanel key={selected} graph={graph} box={box} nodes={nodes ?? []} progress={progress.data ?? []} />
+          )}
     </div>
   );
 }

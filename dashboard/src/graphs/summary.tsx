@@ -1,6 +1,7 @@
 // The card above a graph: its progress and what needs attention.
 
 import type { JSX } from "preact";
+import { useNames } from "../api/items";
 import type { Schemas } from "../api/types";
 import { Bundle } from "../components/download";
 import { ProgressBar } from "../components/state";
@@ -14,6 +15,12 @@ export function Summary({ graph }: { graph: Schemas["Graph"] }): JSX.Element {
   const { nodes, troubles = [], run = 1, submitted_by, max_parallel, masked_results } = graph;
   const { children, tolerated = 0, tolerated_failures = [], approvals = 0, pending_approvals = [] } = graph.flow ?? {};
   const revision = graph.revisions?.at(-1);
+  const named = [
+    ...pending_approvals.map(({ id }) => id),
+    ...(masked_results?.first ?? []),
+    ...(graph.worker_warnings?.map(({ path }) => path) ?? []),
+  ];
+  const nameOf = useNames(graph, named);
   const unlisted = ownFailures(graph) + nodes.needs_decision - troubles.length;
   return (
     <section class="card" aria-label="Summary">
@@ -56,7 +63,10 @@ export function Summary({ graph }: { graph: Schemas["Graph"] }): JSX.Element {
       {unlisted > 0 && <p class="muted">And {count(unlisted)} more. Select a count above to list them.</p>}
       {pending_approvals.map(({ id, prompt }) => (
         <p key={id} class="callout clipped warn">
-          <a href={nodeLink(id)}>{id}</a> needs approval: {prompt}
+          <a href={nodeLink(id)} title={id}>
+            {nameOf(id)}
+          </a>{" "}
+          needs approval: {prompt}
         </p>
       ))}
       {tolerated_failures.map((trouble) => (
@@ -65,10 +75,13 @@ export function Summary({ graph }: { graph: Schemas["Graph"] }): JSX.Element {
       {tolerated > tolerated_failures.length && (
         <p class="muted">In total, {count(tolerated)} failures are tolerated.</p>
       )}
-      {masked_results && <Masked of={masked_results} />}
+      {masked_results && <Masked of={masked_results} nameOf={nameOf} />}
       {graph.worker_warnings?.map(({ path, message }) => (
         <p class="callout warn" key={message}>
-          <a href={nodeLink(path)}>{path}</a> warns: {message}
+          <a href={nodeLink(path)} title={path}>
+            {nameOf(path)}
+          </a>{" "}
+          warns: {message}
         </p>
       ))}
     </section>
@@ -92,14 +105,20 @@ function Cleanup({ graph: { state, flow = {} } }: { graph: Schemas["Graph"] }): 
   );
 }
 
-function Masked({ of: { count: total, first } }: { of: Schemas["MaskedResults"] }): JSX.Element {
+function Masked({
+  of: { count: total, first },
+  nameOf,
+}: {
+  of: Schemas["MaskedResults"];
+  nameOf: (id: string) => string;
+}): JSX.Element {
   return (
     <p class="callout warn">
       Masking changed the {total === 1 ? "result" : "results"} of{" "}
       {first.map((id, position) => [
         position > 0 && ", ",
-        <a key={id} href={nodeLink(id)}>
-          {id}
+        <a key={id} href={nodeLink(id)} title={id}>
+          {nameOf(id)}
         </a>,
       ])}
       {total > first.length && ` and ${count(total - first.length)} more`}: a secret was replaced by ***.

@@ -6,9 +6,9 @@ import { overview } from "../api/connection";
 import type { Schemas } from "../api/types";
 import { Action, field } from "../components/action";
 import { withJson } from "../components/json";
-import { time } from "../format";
+import { instanceName, time } from "../format";
 
-type Question = Pick<Schemas["Pending"], "graph" | "id" | "run" | "prompt" | "tokens">;
+type Question = Pick<Schemas["Pending"], "graph" | "id" | "run" | "prompt" | "tokens"> & Pick<Schemas["Node"], "item">;
 
 export function Approval({
   graph,
@@ -20,7 +20,7 @@ export function Approval({
   approval: Schemas["ApprovalView"];
 }): JSX.Element {
   const isOpen = node.state === "waiting" && !answer && ["running", "paused"].includes(graph.state);
-  const question = { graph: graph.id, id: node.id, run: graph.run ?? 1, prompt, tokens };
+  const question = { graph: graph.id, id: node.id, item: node.item, run: graph.run ?? 1, prompt, tokens };
   return (
     <section aria-label="Approval">
       <h3>Approval</h3>
@@ -48,6 +48,7 @@ export function Answer({ to, isEarly = false }: { to: Question; isEarly?: boolea
   const { graph, id, run, prompt, tokens } = to;
   const token = overview.value?.token;
   if (tokens && !tokens.includes(token ?? "")) return <small>Only {tokens.join(" or ")} may answer.</small>;
+  const name = `${graph}/${instanceName(to)}`;
   const defaultName = token ?? "dashboard";
   const send = async (verb: "approve" | "reject", form: FormData): Promise<void> => {
     const body = { run, by: field(form, "by") || defaultName, why: field(form, "why") };
@@ -75,8 +76,8 @@ export function Answer({ to, isEarly = false }: { to: Question; isEarly?: boolea
       <Action
         label={isEarly ? "Approve early" : "Approve"}
         needs="submit"
-        question={`Approve ${graph}/${id}?`}
-        run={(form) => send("approve", form).then(() => `Approved ${graph}/${id}.`)}
+        question={`Approve ${name}?`}
+        run={(form) => send("approve", form).then(() => `Approved ${name}.`)}
       >
         {content(
           <label>
@@ -88,8 +89,8 @@ export function Answer({ to, isEarly = false }: { to: Question; isEarly?: boolea
       <Action
         label={isEarly ? "Reject early" : "Reject"}
         needs="submit"
-        question={`Reject ${graph}/${id}?`}
-        run={(form) => send("reject", form).then(() => `Rejected ${graph}/${id}.`)}
+        question={`Reject ${name}?`}
+        run={(form) => send("reject", form).then(() => `Rejected ${name}.`)}
       >
         {content(<p>A rejected node fails.</p>)}
       </Action>

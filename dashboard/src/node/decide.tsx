@@ -29,10 +29,10 @@ export function Decide({
   const decide = async (form: FormData): Promise<string> => {
     if (!verdict) throw new Error("Choose what happened.");
     await send(node, { verdict, fence, assume_ended: form.has("ended") }, form);
-    return `The decision about ${node.id} is recorded.`;
+    return `The decision about ${instanceName(node)} is recorded.`;
   };
   return (
-    <Action label="Decide" needs="submit" question={`What happened to ${node.id}?`} run={decide}>
+    <Action label="Decide" needs="submit" question={`What happened to ${instanceName(node)}?`} run={decide}>
       <p>
         The attempt on {forager} with fencing token {fence} may have taken effect. Check the target system first: a
         decision cannot be undone.

@@ -3,6 +3,7 @@
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 import { api, call } from "../api/client";
+import { useItems } from "../api/items";
 import { usePoll } from "../api/poll";
 import type { Counts, InstanceState, Schemas } from "../api/types";
 import { field } from "../components/action";
@@ -16,10 +17,12 @@ import { Panel } from "./panel";
 const MAX_LISTED = 100;
 
 export function GroupPanel({
+  graph: { id: graph, run },
   box,
   nodes,
   progress,
 }: {
+  graph: Schemas["Graph"];
   box: Box;
   nodes: Schemas["StructureNode"][];
   progress: NodeProgress[];
@@ -30,6 +33,8 @@ export function GroupPanel({
     .map((position) => ({ id: nodes[position]?.id ?? "", state: stateOf(progress[position]) }))
     .filter(({ id }) => id.toLowerCase().includes(search.toLowerCase()))
     .sort((a, b) => URGENCY.indexOf(a.state) - URGENCY.indexOf(b.state));
+  const listed = members.slice(0, MAX_LISTED).map((member) => ({ ...member, graph, run }));
+  const itemOf = useItems(listed);
   return (
     <Panel title={box.label}>
       <ProgressBar counts={counts} />
@@ -40,7 +45,7 @@ export function GroupPanel({
         placeholder="Search this group"
         onInput={(event) => setSearch(event.currentTarget.value.trim())}
       />
-      <Members members={members.slice(0, MAX_LISTED)} total={members.length} />
+      <Members members={listed.map((one) => ({ ...one, item: itemOf(one) }))} total={members.length} />
     </Panel>
   );
 }

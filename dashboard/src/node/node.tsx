@@ -4,6 +4,7 @@ import type { JSX } from "preact";
 import { useLayoutEffect, useState } from "preact/hooks";
 import { api, call } from "../api/client";
 import { status } from "../api/connection";
+import { useNames } from "../api/items";
 import { usePoll } from "../api/poll";
 import type { Schemas } from "../api/types";
 import { Loaded, Message } from "../components/feedback";
@@ -55,6 +56,11 @@ export function NodePanel({
   useLayoutEffect(() => {
     if (isElsewhere) location.replace(linkWith({ parent }));
   }, [isElsewhere, parent]);
+  const related = [parent, polled.data?.node, ...(polled.data?.needs?.slice(0, MAX_NEEDS) ?? [])];
+  const nameOf = useNames(
+    graph,
+    related.filter((id) => id !== undefined),
+  );
   return (
     <Panel title={polled.data ? instanceName(polled.data) : name} state={polled.data && shownState(polled.data)}>
       <Loaded from={polled}>
@@ -62,7 +68,7 @@ export function NodePanel({
           <>
             {node.flow?.parent && (
               <p class="muted">
-                In the sub-graph of <a href={nodeLink(node.flow.parent)}>{node.flow.parent}</a>
+                In the sub-graph of <a href={nodeLink(node.flow.parent)}>{nameOf(node.flow.parent)}</a>
               </p>
             )}
             {node.flow?.description && <p class="prose">{node.flow.description}</p>}
@@ -97,9 +103,9 @@ export function NodePanel({
             )}
             {!node.flow?.approval && <Arguments node={node} />}
             {node.resources && <NodeResources of={node.resources} />}
-            <Definition node={node} />
+            <Definition node={node} nameOf={nameOf} />
             {graph.finished_at != null && !graph.archived && (node.state === "succeeded" || node.flow?.tolerated) && (
-              <Retry key={graph.run} graph={graph} from={node.node} />
+              <Retry key={graph.run} graph={graph} from={node.node} name={nameOf(node.node)} />
             )}
           </>
         )}
@@ -275,7 +281,7 @@ function Arguments({ node }: { node: Node }): JSX.Element {
   );
 }
 
-function Definition({ node }: { node: Node }): JSX.Element {
+function Definition({ node, nameOf }: { node: Node; nameOf: (id: string) => string }): JSX.Element {
   const needs = node.needs?.slice(0, MAX_NEEDS) ?? [];
   const more = (node.needs_count ?? 0) - needs.length;
   const requires = Object.entries(node.requires ?? {}).map((pair) => pair.join("="));
@@ -303,12 +309,12 @@ function Definition({ node }: { node: Node }): JSX.Element {
           "Pinned to": node.pin,
           Requires: requires.length > 0 && <Tags of={requires} />,
           Secrets: node.secrets && <Tags of={node.secrets} />,
-          Array: node.index != null && <a href={nodeLink(node.node)}>{node.node}</a>,
+          Array: node.index != null && <a href={nodeLink(node.node)}>{nameOf(node.node)}</a>,
           "Depends on": needs.length > 0 && (
             <span class="tags">
               {needs.map((need) => (
                 <a key={need} href={nodeLink(need)}>
-                  {need}
+                  {nameOf(need)}
                 </a>
               ))}
               {more > 0 && `and ${count(more)} more`}

@@ -22,6 +22,8 @@ mod graph;
 mod includes;
 mod json;
 mod json_string;
+#[doc(hidden)]
+pub mod kept_text;
 mod lint;
 mod literal;
 mod manifest;

@@ -6,7 +6,7 @@ use antfarm_client::api::ProblemType;
 use antfarm_client::api::requests::RunOptions;
 use antfarm_client::views::{Graph, GraphRetry, WarningView};
 use antfarm_client::{Client, ClientError, SubmitOptions, SubmittedGraph, view};
-use antfarm_model::document::{self, GIVEN_PARAMS_KEY, ReadOptions, ScheduleFile, Tree};
+use antfarm_model::document::{self, GIVEN_PARAMS_KEY, ReadOptions, ScheduleFile, Tree, kept_text};
 use antfarm_model::{Fault, GraphDefinition, Limits, Name, NodeDefinition};
 use clap::ValueEnum;
 
@@ -20,10 +20,6 @@ use crate::output::{hints, words};
 
 /// Graphs whose JSON is longer than this are sent as NDJSON.
 const NDJSON_FROM_BYTES: usize = 8 << 20;
-
-/// The first field of a body may have the text as written, which the cluster keeps up to this size.
-const WRITTEN_KEY: &str = "x-antfarm-document";
-const MAX_WRITTEN_BYTES: usize = 64 << 10;
 
 /// Generous limits for local validation. The cluster applies its own, which may be lower.
 const LOCAL_LIMITS: Limits = Limits {
@@ -167,7 +163,10 @@ impl Submission {
             match client.submit_graph_with(self.annotated_body(), self.media_type(), options).await {
                 // Release 0.1.0 refuses fields that start with `x-`.
                 Err(ClientError::Refused(problem))
-                    if problem.faults.iter().any(|it| [GIVEN_PARAMS_KEY, WRITTEN_KEY].contains(&it.path.as_str())) =>
+                    if problem
+                        .faults
+                        .iter()
+                        .any(|it| [GIVEN_PARAMS_KEY, kept_text::KEY].contains(&it.path.as_str())) =>
                 {
                     client.submit_graph_with(self.body.clone(), self.media_type(), options).await
                 }
@@ -217,10 +216,9 @@ impl Submission {
     fn annotated_body(&self) -> String {
         let Some(fields) = self.body.strip_prefix('{') else { return self.body.clone() };
         let params = Some(&self.graph.params).filter(|params| !params.is_empty());
-        let text = self.text.as_deref().filter(|text| text.len().max(self.body.len()) <= MAX_WRITTEN_BYTES);
-        let is_kept = params.is_some() || self.graph.nodes.iter().any(antfarm_model::NodeDefinition::runs_shell);
-        let text = text.filter(|_| is_kept).and_then(|text| std::str::from_utf8(text).ok());
-        let text = text.map(|text| format!("\"{WRITTEN_KEY}\":{},", serde_json::json!(text)));
+        let text = self.text.as_deref().filter(|text| text.len().max(self.body.len()) <= kept_text::MAX_BYTES);
+        let text = text.filter(|_| kept_text::is_wanted(&self.graph)).and_then(|text| std::str::from_utf8(text).ok());
+        let text = text.map(|text| format!("\"{}\":{},", kept_text::KEY, serde_json::json!(text)));
         let params = params.map(|params| format!("\"{GIVEN_PARAMS_KEY}\":{},", serde_json::json!(params)));
         format!("{{{}{}{fields}", text.unwrap_or_default(), params.unwrap_or_default())
     }

@@ -1,19 +1,12 @@
 //! Chooses the text that a graph keeps, so that people can read it and run it with other parameters.
 
+use antfarm_model::document::kept_text::{KEY, MAX_BYTES, is_wanted};
 use antfarm_model::document::{self, Format, ReadOptions};
-use antfarm_model::{GraphDefinition, Limits, NodeDefinition};
+use antfarm_model::{GraphDefinition, Limits};
 
-/// The size of the largest text that is kept.
-const MAX_BYTES: usize = 64 << 10;
-
-/// How a body begins if its client has substituted the parameters, and sends the text as written in this field.
-const WRITTEN: &str = r#"{"x-antfarm-document":"#;
-
-/// The text as written, if it is known to give this graph, and otherwise the body. A graph without parameters that only
-/// calls tools keeps none: it is usually generated, often in large numbers.
+/// The text as written, if it is known to give this graph, and otherwise the body.
 pub(super) fn to_keep(body: &[u8], graph: &GraphDefinition, limits: &Limits) -> Option<String> {
-    let is_wanted = || !graph.params.is_empty() || graph.nodes.iter().any(NodeDefinition::runs_shell);
-    let body = (body.len() <= 4 * MAX_BYTES && is_wanted()).then(|| std::str::from_utf8(body).ok())??;
+    let body = (body.len() <= 4 * MAX_BYTES && is_wanted(graph)).then(|| std::str::from_utf8(body).ok())??;
     let text = match split(body) {
         // The caller has prepared for an expansion only if the body shows one.
         Some((written, _)) if expands_no_more(&written, body) && gives(&written, graph, limits) => written,
@@ -25,7 +18,7 @@ pub(super) fn to_keep(body: &[u8], graph: &GraphDefinition, limits: &Limits) -> 
 
 /// The text as written, and the other fields.
 fn split(body: &str) -> Option<(String, &str)> {
-    let rest = body.strip_prefix(WRITTEN)?;
+    let rest = body.strip_prefix("{\"")?.strip_prefix(KEY)?.strip_prefix("\":")?;
     let mut values = serde_json::Deserializer::from_str(rest).into_iter::<String>();
     let written = values.next()?.ok()?;
     Some((written, rest[values.byte_offset()..].strip_prefix(',')?))
@@ -54,7 +47,7 @@ mod tests {
     fn the_text_as_written_is_kept_only_if_it_gives_the_submitted_graph() {
         let fields = r#""x-antfarm-params":{"day":"mon"},"id":"g","nodes":{"a":{"tool":"echo","args":"mon"}}}"#;
         let kept = |written: &str| {
-            let (body, limits) = (format!("{WRITTEN}{},{fields}", json!(written)), Limits::default());
+            let (body, limits) = (format!(r#"{{"{KEY}":{},{fields}"#, json!(written)), Limits::default());
             let read = document::read_graph_with_warnings(body.as_bytes(), &limits, &ReadOptions::default());
             to_keep(body.as_bytes(), &read.expect("it is valid").0, &limits).expect("it has parameters")
         };

@@ -15,7 +15,7 @@ use crate::input::bundle::{self, Packed, Selection, SizeLimits};
 use crate::input::error_positions;
 use crate::input::graph_file::warning_line;
 use crate::input::run_args::ParamArgs;
-use crate::input::schedule_file::{FileError, ScheduleSource};
+use crate::input::schedule_file::{FileError, ScheduleSource, ValidSchedule};
 use crate::input::source::{self, Source};
 use crate::input::tools_file;
 use crate::output::words;
@@ -175,7 +175,7 @@ fn check_schedule(
 ) -> Result<(serde_json::Value, String), Vec<FileError>> {
     let (file, now) = (source.parse()?, now());
     let unknown = file.graph().zip(known_tools).map(|(graph, known)| unknown_tools(graph, known)).unwrap_or_default();
-    let (schedule, graph) = match source.check(now) {
+    let ValidSchedule { schedule, graph, .. } = match source.check(now) {
         Ok(checked) if unknown.is_empty() => checked,
         checked => {
             let unknown = unknown.into_iter().map(|error| source.in_file(ScheduleFile::in_graph(error)));

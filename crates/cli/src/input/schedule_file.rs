@@ -22,6 +22,14 @@ pub(crate) struct ScheduleSource {
     graph_file: PathBuf,
 }
 
+/// A valid schedule.
+pub(crate) struct ValidSchedule {
+    pub(crate) schedule: Schedule,
+    pub(crate) expect_within: Option<Span>,
+    /// The graph of its next run.
+    pub(crate) graph: GraphDefinition,
+}
+
 /// An error and the name of the file that its position refers to.
 pub(crate) type FileError = (String, Fault);
 
@@ -50,16 +58,14 @@ impl ScheduleSource {
         &self.schedule.name
     }
 
-    /// Validates the schedule, and returns it with the graph of its first run after `now`. Tool names are not checked.
-    pub(crate) fn check(&self, now: WallTime) -> Result<(Schedule, GraphDefinition), Vec<FileError>> {
+    /// Validates the schedule and the graph of its first run after `now`. Tool names are not checked.
+    pub(crate) fn check(&self, now: WallTime) -> Result<ValidSchedule, Vec<FileError>> {
         let next_time = |timing: &Timing, zone: &str| antfarm_calendar::next_time(timing, zone, now);
-        let checked = self.parse()?.compile(&Limits::default(), &self.options, &next_time);
-        checked.map_err(|errors| errors.into_iter().map(|error| self.in_file(error)).collect())
-    }
-
-    /// The schedule's `expect_within`, if [`Self::check`] has passed.
-    pub(crate) fn expect_within(&self) -> Option<Span> {
-        self.parse().ok()?.expect_within()
+        let file = self.parse()?;
+        match file.compile(&Limits::default(), &self.options, &next_time) {
+            Ok((schedule, graph)) => Ok(ValidSchedule { schedule, expect_within: file.expect_within(), graph }),
+            Err(errors) => Err(errors.into_iter().map(|error| self.in_file(error)).collect()),
+        }
     }
 
     /// The `files` and local inputs of the graph of `schedule`, which [`Self::check`] returned.
@@ -135,7 +141,7 @@ fn graph_of(schedule: &Schedule) -> Option<document::Tree<'_>> {
 }
 
 /// The request body that applies `schedule`, with the bundle's datasets in place of its local inputs.
-pub(crate) fn body(schedule: &Schedule, expect_within: Option<Span>, bundle: Option<&Packed>) -> String {
+pub(crate) fn body(ValidSchedule { schedule, expect_within, .. }: &ValidSchedule, bundle: Option<&Packed>) -> String {
     let replaced = bundle.filter(|it| !it.datasets.is_empty()).and_then(|packed| {
         let mut tree = graph_of(schedule)?;
         datasets::replace_paths(&mut tree, &packed.datasets);

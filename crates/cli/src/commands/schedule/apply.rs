@@ -4,8 +4,8 @@ use std::path::PathBuf;
 
 use antfarm_client::views::{ScheduleChange, WarningView};
 use antfarm_client::{Client, ClientError};
+use antfarm_model::Fault;
 use antfarm_model::document::ScheduleFile;
-use antfarm_model::{Fault, GraphDefinition, Schedule};
 use clap::Args;
 use serde_json::json;
 
@@ -17,7 +17,7 @@ use crate::input::bundle::Packed;
 use crate::input::datasets;
 use crate::input::graph_file::or_too_old;
 use crate::input::run_args::ParamArgs;
-use crate::input::schedule_file::{self, FileError, ScheduleSource};
+use crate::input::schedule_file::{self, FileError, ScheduleSource, ValidSchedule};
 use crate::input::source::Source;
 
 /// Create or change schedules
@@ -37,9 +37,7 @@ pub(super) struct Apply {
 /// A schedule that is ready to be sent.
 struct Checked {
     source: ScheduleSource,
-    schedule: Schedule,
-    /// The graph of its next run.
-    graph: GraphDefinition,
+    valid: ValidSchedule,
     bundle: Option<Packed>,
 }
 
@@ -49,7 +47,7 @@ impl Apply {
         for checked in self.read(client, console).await? {
             datasets::send(checked.bundle.as_ref().map_or(&[], |packed| &packed.datasets), client, console).await?;
             let (mut answer, source) = (checked.send(client).await?, &checked.source);
-            let about_files = checked.bundle.iter().flat_map(|bundle| bundle.warnings(&checked.graph));
+            let about_files = checked.bundle.iter().flat_map(|bundle| bundle.warnings(&checked.valid.graph));
             for Fault { path, message, .. } in about_files.map(ScheduleFile::in_graph) {
                 answer.warnings.push(WarningView { path, message });
             }
@@ -71,18 +69,19 @@ impl Apply {
         for path in &self.files {
             let source = ScheduleSource::new(path, Source::read(path)?, self.params.options(path)?);
             let invalid = |faults: Vec<FileError>| invalid(&source, &faults);
-            let (schedule, graph) = source.check(now()).map_err(invalid)?;
-            if let Some(earlier) = all.iter().find(|earlier| earlier.schedule.id == schedule.id) {
-                let (first, second, id) = (earlier.source.name(), source.name(), schedule.id);
+            let valid = source.check(now()).map_err(invalid)?;
+            let schedule = &valid.schedule;
+            if let Some(earlier) = all.iter().find(|earlier| earlier.valid.schedule.id == schedule.id) {
+                let (first, second, id) = (earlier.source.name(), source.name(), &schedule.id);
                 return Err(Stop::usage(format!("{first} and {second} both have the id {id}")));
             }
-            let bundle = match source.selection(&schedule).map_err(invalid)? {
+            let bundle = match source.selection(schedule).map_err(invalid)? {
                 Some(selection) => {
                     Some(source.pack(&selection, selection.limits(client).await?, console).map_err(invalid)?)
                 }
                 None => None,
             };
-            all.push(Checked { source, schedule, graph, bundle });
+            all.push(Checked { source, valid, bundle });
         }
         Ok(all)
     }
@@ -91,8 +90,8 @@ impl Apply {
 impl Checked {
     async fn send(&self, client: &Client) -> anyhow::Result<ScheduleChange> {
         let (id, body, kind) = (
-            self.schedule.id.as_str(),
-            schedule_file::body(&self.schedule, self.source.expect_within(), self.bundle.as_ref()),
+            self.valid.schedule.id.as_str(),
+            schedule_file::body(&self.valid, self.bundle.as_ref()),
             "application/json",
         );
         let put = || client.put_schedule(id, body.clone(), kind, self.bundle.as_ref().map(|bundle| bundle.digest));
@@ -102,7 +101,7 @@ impl Checked {
         };
         match sent {
             Ok(applied) => Ok(applied),
-            Err(error) => Err(refused(&self.source, or_too_old(error, &self.graph, client).await)),
+            Err(error) => Err(refused(&self.source, or_too_old(error, &self.valid.graph, client).await)),
         }
     }
 }

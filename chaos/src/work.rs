@@ -21,7 +21,7 @@ pub(crate) use operator_context::OperatorContext;
 pub(crate) use programs::{
     FILE_PROGRAMS, GRACE_MS, LIMITED_PROGRAMS, PROGRAMS, Program, SIZED_PROGRAMS, SUBMITTED_PROGRAMS,
 };
-pub(crate) use request::request;
+pub(crate) use request::{ask, request};
 pub(crate) use schedule_operator::ScheduleOperator;
 pub(crate) use submitted::{RequestOutcome, Submitted, verdict};
 pub(crate) use workflow_operator::{WorkflowOperator, answer};

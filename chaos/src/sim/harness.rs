@@ -18,7 +18,7 @@ use super::network::{Fabric, Host};
 use super::process::SimulatedProcess;
 use crate::history::{Call, Phase, What};
 use crate::random::Random;
-use crate::work::{RequestOutcome, Submitted, request};
+use crate::work::{RequestOutcome, Submitted, ask};
 
 /// The queens' port for clients and foragers. Peers use `RAFT_PORT`.
 pub(super) const HTTP_PORT: u16 = 7_100;
@@ -245,8 +245,5 @@ impl Harness {
 }
 
 pub(super) fn http_request(call: &Call) -> Ask {
-    match request(call, LEDGER) {
-        (path, Some(body)) => Ask::post(path, body.to_string(), "application/json"),
-        (path, None) => Ask::read(path),
-    }
+    ask(call, LEDGER)
 }

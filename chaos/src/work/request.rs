@@ -1,9 +1,18 @@
 //! Translates a client call into an HTTP request.
 
+use antfarm_client::Ask;
 use serde_json::{Value, json};
 
 use super::files::bundle_digest;
 use crate::history::{Call, DecidedVerdict, Revision};
+
+/// The request in the form that a client sends.
+pub(crate) fn ask(call: &Call, ledger: &str) -> Ask {
+    match request(call, ledger) {
+        (path, Some(body)) => Ask::post(path, body.to_string(), "application/json"),
+        (path, None) => Ask::read(path),
+    }
+}
 
 /// The path and body of the request. A read has no body.
 pub(crate) fn request(call: &Call, ledger: &str) -> (String, Option<Value>) {

@@ -1,6 +1,6 @@
 //! Implements `OperatorContext` for runs of real processes.
 
-use antfarm_client::{Answer, Ask, Client, ClientError};
+use antfarm_client::{Answer, Client, ClientError};
 use antfarm_env::{Env, Net, SystemEnvironment, TcpNetwork};
 use tokio::sync::watch;
 
@@ -9,7 +9,7 @@ use crate::history::{Call, Document, RecordWriter, Revision, What, WorkflowEvent
 use crate::random::Random;
 use crate::real::harness::{Harness, TIMEOUT};
 use crate::work::files::with_bundle;
-use crate::work::{OperatorContext, request};
+use crate::work::{OperatorContext, ask};
 
 pub(super) struct RealContext<'a> {
     pub(super) harness: &'a Harness<'a>,
@@ -59,10 +59,7 @@ impl OperatorContext for RealContext<'_> {
 
     async fn call(&mut self, call: &Call, random: &mut Random) -> Result<Answer, ClientError> {
         let (cluster, queen) = (self.harness.cluster, self.harness.any_queen(random));
-        let ask = match request(call, &cluster.ledger) {
-            (path, Some(body)) => Ask::post(path, body.to_string(), "application/json"),
-            (path, None) => Ask::read(path),
-        };
+        let ask = ask(call, &cluster.ledger);
         let life = cluster.start_count(queen);
         let op = self.harness.invoke(&mut self.records, queen, call);
         let client = self.client_of([queen]);

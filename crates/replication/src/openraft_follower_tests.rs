@@ -48,6 +48,29 @@ async fn a_second_snapshot_may_arrive_while_the_first_is_installed() {
     assert_eq!(applied.expect("it is in memory").0, Some(log_id(1, 80)));
 }
 
+/// The leader takes the response as an acknowledgement of all entries that the snapshot covers.
+#[tokio::test(start_paused = true)]
+async fn an_unneeded_snapshot_is_acknowledged_only_when_the_entries_that_it_covers_are_durable() {
+    let engine = Arc::new(MemoryEngine::new());
+    let (raft, files) = follower_on(engine.clone()).await;
+    let append = |entries, commit| AppendEntriesRequest {
+        vote: leader(),
+        prev_log_id: Some(log_id(1, 100)),
+        entries,
+        leader_commit: Some(log_id(1, commit)),
+    };
+    raft.append_entries(append(Vec::new(), 100)).await.expect("it runs").expect("it has that entry");
+    engine.hold(true);
+    assert!(is_pending(raft.append_entries(append(entries(110).skip(101).collect(), 110))).await);
+    let committed = raft.with_raft_state(|state| state.local_committed().copied()).await.expect("it runs");
+    assert_eq!(committed, Some(log_id(1, 110)), "it needs no snapshot below that");
+    let snapshot = snapshot_at(105, &files).await;
+    let mut response = std::pin::pin!(raft.install_full_snapshot(leader(), snapshot));
+    assert!(is_pending(&mut response).await, "the entries from 101 on are only in memory");
+    engine.hold(false);
+    response.await.expect("it responds");
+}
+
 #[tokio::test(start_paused = true)]
 async fn openraft_never_campaigns_by_itself() {
     let (raft, _) = follower().await;
@@ -85,9 +108,13 @@ fn machine() -> (StateMachine, SnapshotFiles) {
 
 /// A follower with 100 uncommitted entries from the previous leader.
 async fn follower() -> (Raft<Types, StateMachine>, SnapshotFiles) {
+    follower_on(Arc::new(MemoryEngine::new())).await
+}
+
+async fn follower_on(engine: Arc<MemoryEngine>) -> (Raft<Types, StateMachine>, SnapshotFiles) {
     let config = ReplicaConfig::new(Name::new("ants").expect("it is a name"), MemberId(2), String::new(), [].into());
     let config = Arc::new(config.to_openraft().expect("the defaults are valid"));
-    let log = LogStore::open(Arc::new(MemoryEngine::new()), env(), 1 << 20).expect("it is empty");
+    let log = LogStore::open(engine, env(), 1 << 20).expect("it is empty");
     let (machine, files) = machine();
     let start = async {
         let raft = Raft::<Types, _>::build(2, config, NoNetwork, log, machine).await.expect("it is empty");

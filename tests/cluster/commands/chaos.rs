@@ -118,11 +118,14 @@ fn a_correct_graph_with_stubs_and_approvals_passes_the_faults_of_a_secure_cluste
     project.own.write("stub's/rows", "b\na\n");
     let mut options = vec!["--stub=fetch=7", "--stub-files=fetch=stub's", "--approve=go=\"yes\"", "--secure"];
     options.extend(["--engine=sled", "--check", r#"test "$(head -n 1 "$WORLD/7 yes")" = a"#, "--fault=overlap:sort"]);
+    options.push("--junit=j.xml");
     for faults in
         [["--fault=kill-leader:sort", "--fault=store-outage:save"], ["--fault=pause-leader:save", "--fault=lose:save"]]
     {
         let report = project.report(&[&options[..], &faults].concat(), 0);
         assert_eq!(injected(&report).filter(|fault| fault["confirmed"] == true).count(), 3, "{report}");
+        let junit = project.read("j.xml");
+        assert!(junit.contains(r#"tests="1" failures="0" skipped="0""#) && junit.contains("overlap:sort"), "{junit}");
     }
 }
 

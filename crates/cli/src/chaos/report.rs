@@ -173,7 +173,7 @@ impl Report {
         }
     }
 
-    /// Has a case for each finding, and for each other cell of the table that applies.
+    /// Has a case for each finding, for each other cell of the table that applies, and for each other trial that passed.
     pub(super) fn suite(&self) -> TestSuite {
         let case =
             |node: &str, name: String, outcome| TestCase { class: format!("{}.{node}", self.graph), name, outcome };
@@ -189,10 +189,19 @@ impl Report {
             let kinds: Vec<_> = finding.faults.iter().map(|fault| fault.kind.name()).collect();
             case(&finding.node, kinds.join(" and "), TestOutcome::Failed(finding.text()))
         });
+        let is_in_table = |trial: &Trial| {
+            !self.nodes.is_empty() && matches!(&trial.faults[..], [one] if !one.fault.kind.is_of_cluster())
+        };
+        let mixes = self.trials.iter().filter(|it| it.differences.is_empty() && !is_in_table(it)).map(|trial| {
+            let faults: Vec<_> = trial.faults.iter().map(|it| it.fault.to_string()).collect();
+            let missing = trial.faults.iter().find(|it| !it.confirmed);
+            let outcome = missing.map_or(TestOutcome::Passed, |it| TestOutcome::Skipped(it.evidence.clone()));
+            case("mixes", faults.join(" with "), outcome)
+        });
         TestSuite {
             name: format!("antfarm chaos {}", self.graph),
             seconds: self.seconds,
-            cases: findings.chain(cells).collect(),
+            cases: findings.chain(cells).chain(mixes).collect(),
         }
     }
 

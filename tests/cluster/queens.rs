@@ -10,6 +10,7 @@ mod leader_killed;
 mod leader_paused;
 mod leader_replaced;
 mod no_quorum;
+mod notify_proxy;
 mod queen_replaced;
 mod queens_killed;
 pub(crate) mod schedule_failover;

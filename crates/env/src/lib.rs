@@ -9,6 +9,8 @@ mod memory_limit;
 pub mod names;
 mod net;
 mod peer;
+#[doc(hidden)]
+pub mod proxy;
 mod system;
 mod tcp;
 #[doc(hidden)]

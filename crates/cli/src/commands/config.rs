@@ -312,9 +312,11 @@ mod tests {
         let (mut page, mut missing) = (String::new(), BTreeMap::new());
         for line in file.data().lines() {
             if let Some(heading) = line.strip_prefix("## ") {
-                // Users choose the keys under these tables, so the page need not list them.
+                // Users choose the keys under these tables, and receivers have a page of their own.
                 missing.retain(|key: &String, _| {
-                    !["tools.", "labels.", "class_slots.", "secrets."].iter().any(|table| key.starts_with(table))
+                    !["tools.", "labels.", "class_slots.", "secrets.", "[notify]."]
+                        .iter()
+                        .any(|table| key.starts_with(table))
                 });
                 assert!(missing.is_empty(), "the page lacks {missing:?}");
                 let role = Role::from_str(heading, true).ok();

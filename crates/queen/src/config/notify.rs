@@ -37,6 +37,8 @@ pub(crate) struct Receiver {
     /// The dashboard's URL.
     pub(crate) link: Option<String>,
     pub(crate) ca: Option<PathBuf>,
+    /// The URL of an HTTP proxy.
+    proxy: Option<String>,
 }
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -103,6 +105,13 @@ impl Receiver {
         self.takes(notice.kind) && (is_free || ids.any(|id| self.ids.iter().any(|it| matches(it, id.as_str()))))
     }
 
+    /// The `host:port` of its proxy.
+    pub(crate) fn proxy(&self) -> Option<String> {
+        let uri = Secret(self.proxy.clone()?).url().ok()?;
+        let is_bare = uri.scheme_str() == Some("http") && uri.path() == "/" && uri.query().is_none();
+        Some(format!("{}:{}", uri.host()?, uri.port_u16().unwrap_or(80))).filter(|_| is_bare)
+    }
+
     pub(super) fn resolve_in(&mut self, directory: &Path) {
         for path in [&mut self.url_file, &mut self.secret_file, &mut self.ca].into_iter().flatten() {
             *path = directory.join(&path);
@@ -134,6 +143,7 @@ impl Receiver {
                 self.link.as_ref().is_some_and(|link| Secret(link.clone()).url().is_err()),
                 "link must begin with https:// or http://",
             ),
+            (self.proxy.is_some() && self.proxy().is_none(), "proxy must be http://HOST[:PORT], without a user name"),
         ];
         let invalid = url.and_then(Result::err).or_else(|| self.secret.as_ref()?.key().err());
         invalid.or_else(|| rules.into_iter().find_map(|(is_broken, error)| is_broken.then_some(error))).map(Into::into)
@@ -229,11 +239,26 @@ mod tests {
             (format!("{url}\n{SECRET}\n[[notify]]\n{url}\n{SECRET}"), "number 2: another receiver is named a.test"),
             ("url = 'https://hooks.slack.com/hush'".to_owned(), "Slack needs"),
             (format!("url_file = 'f'\n{SECRET}"), "set name"),
+            (format!("{url}\n{SECRET}\nproxy = 'http://me:hush@p.test'"), "proxy must be"),
             (format!("{url}\nevent = 'x'"), "unknown field `event`"),
         ] {
             let error = parse(&tables).expect_err(&tables);
             assert!(error.contains(cause) && !error.contains("hush"), "{error}");
         }
+    }
+
+    #[test]
+    fn a_table_with_single_brackets_is_explained_without_quoting_its_url() {
+        let text = format!("{}[notify]\nurl = 'https://a.test/hush'", QueenConfig::example().print());
+        let error = QueenConfig::parse_with_options(&text, &[]).expect_err("it is no list").to_string();
+        assert!(error.contains("write [[notify]]") && !error.contains("hush"), "{error}");
+    }
+
+    #[test]
+    fn the_receiver_in_the_template_is_valid() {
+        let template = QueenConfig::example().print();
+        let (_, example) = template.split_once("# [[notify]]\n").expect("it has an example");
+        assert_eq!(parse(&example.replace("# ", "")).map(|options| options.notify.len()), Ok(1));
     }
 
     #[test]

@@ -29,6 +29,9 @@ impl QueenConfig {
         let one = |error: String| InvalidConfig(vec![error]);
         let mut table = overridden(text, overrides).map_err(one)?;
         check_ids(&table).map_err(one)?;
+        if table.get("notify").is_some_and(|it| !it.as_array().is_some_and(|list| list.iter().all(Value::is_table))) {
+            return Err(one("notify: write [[notify]], with double brackets, above the keys of each receiver".into()));
+        }
         default_listen_addresses(&mut table).map_err(one)?;
         let mistyped = |error: toml::de::Error| one(error.to_string().trim_end().to_owned());
         let options = QueenOptions::take(&mut table).map_err(mistyped)?;

@@ -99,10 +99,20 @@ impl QueenConfig {
         }
         if let Some(receivers) = options.get("notify") {
             let _ = write!(text, "\n{}", toml::Table::from_iter([("notify".to_owned(), receivers.clone())]));
+        } else {
+            text.push_str(EXAMPLE_RECEIVER);
         }
         text
     }
 }
+
+const EXAMPLE_RECEIVER: &str = r#"
+# A webhook that is told of failed graphs, late schedules, approvals and alarms. Give all queens the same ones.
+# [[notify]]
+# name = "team"
+# url_file = "slack-url"
+# format = "slack"
+"#;
 
 fn limits(setting: &Setting, default: Option<&toml::Value>) -> String {
     let default = default.map(|value| format!("default {value}"));

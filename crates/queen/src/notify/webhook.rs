@@ -4,6 +4,8 @@ use std::fs::File;
 use std::io::{self, Read as _};
 use std::path::Path;
 
+use antfarm_env::Net;
+use antfarm_env::proxy::HttpProxy;
 use antfarm_tls::Trust;
 use axum::body::Body;
 use axum::http::{Request, Uri, header};
@@ -31,11 +33,18 @@ struct Target {
 pub(super) async fn post(shared: &Shared, to: &Receiver, message: &Message) -> Result<(), String> {
     let receiver = to.clone();
     let Target { uri, key, trust } = shared.env.blocking(move || load(&receiver)).await?;
-    let net = trust.map_or_else(|| shared.names.clone(), |trust| trust.network(shared.names.clone()));
+    let (host, seconds) = (uri.host().unwrap_or_default(), shared.cluster_wall().0 / 1_000);
+    let server = format!("{host}:{}", uri.port_u16().unwrap_or(if is_tls(&uri) { 443 } else { 80 }));
+    let (path, net) = (uri.path_and_query().map_or("/", |path| path.as_str()).to_owned(), shared.names.clone());
+    let (net, address, target) = match (trust, to.proxy()) {
+        (None, None) => (net, server, path),
+        (None, Some(proxy)) => (net, proxy, uri.to_string()),
+        (Some(trust), None) => (trust.network(net), server, path),
+        (Some(trust), Some(address)) => (trust.network(Net::new(HttpProxy { address, net })), server, path),
+    };
     let dashboard = to.link.clone().unwrap_or_else(|| own_url(shared));
     let body = message.body(to.format, shared.config.cluster_id.as_str(), &dashboard);
-    let (host, seconds) = (uri.host().unwrap_or_default(), shared.cluster_wall().0 / 1_000);
-    let mut request = Request::post(uri.path_and_query().map_or("/", |path| path.as_str()))
+    let mut request = Request::post(target)
         .header(header::HOST, uri.authority().map_or(host, |it| it.as_str()))
         .header(header::CONTENT_TYPE, "application/json")
         .header(header::USER_AGENT, concat!("antfarm/", env!("CARGO_PKG_VERSION")))
@@ -45,7 +54,6 @@ pub(super) async fn post(shared: &Shared, to: &Receiver, message: &Message) -> R
         request = request.header("webhook-signature", signature(&key, &message.id, seconds, &body));
     }
     let request = request.body(Body::from(body)).map_err(|_| "the URL's path is not valid".to_owned())?;
-    let address = format!("{host}:{}", uri.port_u16().unwrap_or(if is_tls(&uri) { 443 } else { 80 }));
     let exchange = async {
         let stream = net.connect(&address).await?;
         let (mut sender, connection) = handshake(TokioIo::new(stream)).await.map_err(io::Error::other)?;

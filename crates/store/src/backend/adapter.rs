@@ -3,6 +3,7 @@
 use std::error::Error as StdError;
 use std::ops::Range;
 
+use antfarm_env::proxy::is_transient_status;
 use bytes::Bytes;
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use object_store::path::Path;
@@ -102,11 +103,6 @@ pub(super) fn path(key: &str) -> Result<Path, BackendError> {
 /// A missing bucket also has the status 404, but says nothing about the object.
 fn is_absent(error: &Error) -> bool {
     matches!(error, Error::NotFound { .. }) && !error.to_string().contains("<Code>NoSuchBucket</Code>")
-}
-
-/// Whether a status line, such as `503 Slow Down`, asks for the request to be repeated.
-pub(super) fn is_transient_status(status: &str) -> bool {
-    matches!(status.get(..3), Some("408" | "429" | "500" | "502" | "503" | "504"))
 }
 
 /// The innermost cause. Of a response, only the status and the error code are kept, because S3 repeats the request's

@@ -114,7 +114,7 @@ impl Shared {
     }
 
     async fn tls(&self) -> Result<&Net, BackendError> {
-        let (ca, net) = (self.ca.clone(), self.proxy.clone().map_or_else(|| Net::new(TcpNetwork), Net::new));
+        let (ca, net) = (self.ca.clone(), self.proxy.clone().map_or_else(|| Net::new(TcpNetwork), Proxy::tunnels));
         let load = move || match Trust::load_external(ca.as_deref()) {
             Ok(trust) => Ok(trust.network(net)),
             Err(error) => Err(BackendError::new(error)),

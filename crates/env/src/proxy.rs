@@ -1,0 +1,52 @@
+//! Opens connections through an HTTP proxy.
+
+use std::io;
+
+use futures_util::future::BoxFuture;
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+
+use crate::{Listener, Net, Network, Stream};
+
+const MAX_HEAD_BYTES: usize = 16 << 10;
+
+/// As a network, it opens tunnels with `CONNECT`, in which TLS ends at the server.
+#[derive(Debug, Clone)]
+pub struct HttpProxy {
+    /// The proxy's `host:port`.
+    pub address: String,
+    /// The network that reaches it.
+    pub net: Net,
+}
+
+/// Whether a request may succeed if it is repeated. `status` begins with the HTTP status code.
+pub fn is_transient_status(status: &str) -> bool {
+    matches!(status.get(..3), Some("408" | "429" | "500" | "502" | "503" | "504"))
+}
+
+impl HttpProxy {
+    async fn tunnel(&self, to: &str) -> io::Result<Stream> {
+        let mut stream = self.net.connect(&self.address).await?;
+        stream.write_all(format!("CONNECT {to} HTTP/1.1\r\nhost: {to}\r\n\r\n").as_bytes()).await?;
+        // What follows the head belongs to the tunnel, so this must not read ahead.
+        let mut head = Vec::new();
+        while !head.ends_with(b"\r\n\r\n") && head.len() < MAX_HEAD_BYTES {
+            head.push(stream.read_u8().await?);
+        }
+        let head = String::from_utf8_lossy(&head);
+        let status = head.lines().next().and_then(|line| line.split_once(' ')).map_or("", |(_, status)| status);
+        // A client repeats a request whose connection was aborted.
+        let kind = if is_transient_status(status) { io::ErrorKind::ConnectionAborted } else { io::ErrorKind::Other };
+        if status.starts_with('2') { Ok(stream) } else { Err(io::Error::new(kind, format!("it returned {status}"))) }
+    }
+}
+
+impl Network for HttpProxy {
+    fn connect<'a>(&'a self, to: &'a str) -> BoxFuture<'a, io::Result<Stream>> {
+        let named = |error: io::Error| io::Error::new(error.kind(), format!("the proxy {}: {error}", self.address));
+        Box::pin(async move { self.tunnel(to).await.map_err(named) })
+    }
+
+    fn listen<'a>(&'a self, _: &'a str) -> BoxFuture<'a, io::Result<Box<dyn Listener>>> {
+        Box::pin(async { Err(io::ErrorKind::Unsupported.into()) })
+    }
+}

@@ -7,10 +7,14 @@ use antfarm_model::{DrillId, GraphNo, Name, NodeNo};
 
 use super::Step;
 use crate::command::{Event, NotifyCommand};
+use crate::machine::Pending;
 use crate::state::{
-    Cursor, DrillOutcome, GraphRecord, GraphState, HealthStatus, InstanceState, Instances, Notice, NoticeKind, Outbox,
-    Reply, Reported, RunOutcome, ScheduleEvent, Stage,
+    Cursor, DrillOutcome, GraphRecord, GraphState, HealthStatus, InstanceId, InstanceState, Instances, Notice,
+    NoticeKind, Outbox, Reply, Reported, RunOutcome, ScheduleEvent, Stage,
 };
+
+/// The most nodes that the first receivers are told of, for decisions and for approvals.
+const MAX_ANNOUNCED: usize = 500;
 
 impl Step<'_> {
     pub(super) fn notify(&mut self, command: &NotifyCommand) -> Reply {
@@ -18,10 +22,14 @@ impl Step<'_> {
         match command {
             NotifyCommand::SetReceivers(names) => {
                 let outbox = self.outbox();
+                let is_first = outbox.receivers.is_empty() && !names.is_empty();
                 let new = Cursor { delivered: outbox.next, sending: outbox.next };
                 let cursor = |name: &Name| (name.clone(), outbox.receivers.get(name).copied().unwrap_or(new));
                 outbox.receivers = names.iter().map(cursor).collect();
                 outbox.alarms.retain(|_| !names.is_empty());
+                if is_first {
+                    self.announce_pending();
+                }
             }
             NotifyCommand::Advance { receiver, cursor } => {
                 let Outbox { receivers, next, .. } = self.outbox();
@@ -42,6 +50,22 @@ impl Step<'_> {
         }
         self.outbox().trim();
         Reply::Done
+    }
+
+    /// Nobody has been told of what began to wait while there was no receiver, such as the decisions after a restore.
+    fn announce_pending(&mut self) {
+        let mut notices = Vec::new();
+        for kind in [Pending::Decision, Pending::Approval] {
+            let first_after = |after| self.state.pending(kind, None, after).next();
+            let next_node = |id: &InstanceId| first_after(Some(InstanceId { index: u32::MAX, ..*id }));
+            let firsts = std::iter::successors(first_after(None), next_node).take(MAX_ANNOUNCED);
+            notices.extend(firsts.filter_map(|InstanceId { graph, node, index }| {
+                self.of_waiting(&Instances { graph, node, start: index, len: 1 }, &mut BTreeSet::new())
+            }));
+        }
+        for notice in notices {
+            self.outbox().push(notice);
+        }
     }
 
     fn report_schedule(&mut self, id: &Name, reported: Reported, detail: &str) {

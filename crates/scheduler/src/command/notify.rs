@@ -12,7 +12,8 @@ use crate::state::{Cursor, Reported};
 /// A change of the outbox. Each is safe to repeat.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum NotifyCommand {
-    /// Replaces the set of receivers. A new one gets only later notices.
+    /// Replaces the set of receivers. A new one gets only later notices. The first ones also learn of what waits for
+    /// a person.
     SetReceivers(Vec<Name>),
     /// Moves a receiver forward.
     Advance {

@@ -114,7 +114,7 @@ fn reload(cluster: &mut Cluster) {
 }
 
 /// Replaces the cluster by one that is restored from its current state, and not activated yet.
-fn restore(cluster: &mut Cluster) {
+pub(crate) fn restore(cluster: &mut Cluster) {
     reload(cluster);
     let old = std::mem::replace(&mut cluster.state, State::new(0));
     cluster.state = old.into_restored(RestorePlan { seed: [1, 2], fence_above: 0 });

@@ -110,6 +110,20 @@ fn failures_approvals_decisions_and_drills_get_notices_but_canaries_and_cancella
 }
 
 #[test]
+fn a_restored_cluster_announces_each_node_that_needs_a_decision_once() {
+    let mut cluster = Cluster::notified();
+    cluster.tool("pay", CostClass::Io, EffectClass::Irrevocable);
+    cluster.submit_nodes("bill", r#"{"pay": {"tool": "pay", "array": {"count": 3}}, "tip": {"tool": "pay"}}"#);
+    crate::files::restore(&mut cluster);
+    assert_eq!(cluster.notices(), "");
+    cluster.apply(vec![receivers(&["team"])]);
+    cluster.apply(vec![receivers(&["team", "new"])]);
+    let notices = cluster.notices();
+    let subjects: Vec<_> = notices.lines().filter_map(|line| line.split(':').next()).collect();
+    assert_eq!(subjects, ["0 decision.waiting bill/pay[0]", "1 decision.waiting bill/tip"]);
+}
+
+#[test]
 fn a_notice_stays_until_every_receiver_has_it_and_a_new_receiver_gets_only_later_ones() {
     let mut cluster = Cluster::notified();
     let advance = |receiver, delivered| {

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use super::{JsonText, WarningView};
 
 /// A schedule. Only the response to a read of one schedule has the fields `params`, `graph`, `history`, `tzdb`,
-/// `blocked_by` and `bundle`.
+/// `blocked_by`, `bundle` and `queue`.
 #[derive(Debug, Clone, PartialEq, Default, Serialize, Deserialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema))]
 #[non_exhaustive]
@@ -68,6 +68,9 @@ pub struct Schedule {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[cfg_attr(test, schema(nullable = false))]
     pub expect_within: Option<String>,
+    /// The ids that the graphs of the queued runs will get; omitted if there are none, and by queens before 0.3.0.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub queue: Vec<String>,
     /// Whether the runs succeed, and in time. Queens before 0.3.0 omit it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[cfg_attr(test, schema(nullable = false))]

@@ -4,15 +4,17 @@ import math
 from collections.abc import Callable, Generator
 from contextlib import closing, suppress
 from dataclasses import replace
+from functools import partial
 from time import monotonic, sleep
 
 from antfarm.client import views
 from antfarm.client._events import RECONNECT_PAUSE_SECONDS, batches
 from antfarm.client._graphs import Graphs
 from antfarm.client._messages import route
-from antfarm.errors import GoneError, UnavailableError, WaitTimeoutError
+from antfarm.errors import GoneError, NotFoundError, UnavailableError, WaitTimeoutError
 
 LONG_POLL_SECONDS = 2  # also the delay before a paused queen is noticed
+QUEUE_POLL_SECONDS = 0.5
 
 
 class Watch(Graphs):
@@ -31,6 +33,7 @@ class Watch(Graphs):
     ) -> views.Graph:
         """Waits until a graph has finished, and returns it whether or not it succeeded.
 
+        The id may be that of a queued run of a schedule.
         `progress` receives the graph at the start, as events arrive, about every second without any, and at the end.
         Raises `WaitTimeoutError` after `timeout` seconds, and `UnavailableError` after two minutes without a leader.
         """
@@ -81,8 +84,23 @@ class Watch(Graphs):
     def _read_graph(self, graph: str, deadline: float, hold_seconds: float = 0) -> tuple[views.Graph, int]:
         query = {"wait": f"{math.ceil(hold_seconds * 1000)}ms" if hold_seconds else None}
         request = replace(route("GET /v1/graphs/{id}", graph, query=query), hold_seconds=hold_seconds)
-        response = self._through_outage(lambda: self._send(request), deadline)
+        try:
+            response = self._through_outage(lambda: self._send(request), deadline)
+        except NotFoundError:
+            self._wait_while_queued(graph, deadline)
+            response = self._through_outage(lambda: self._send(request), deadline)
         return response.json(), response.index()
+
+    def _wait_while_queued(self, graph: str, deadline: float) -> None:
+        """A queued run has no graph yet. Its id is its schedule's id, `-manual` after a trigger, and a time."""
+        start, _, time = graph.rpartition("-")
+        for schedule in {start, start.removesuffix("-manual")} if start and time.endswith("Z") else ():
+            read = partial(self._send, route("GET /v1/schedules/{id}", schedule))
+            with suppress(NotFoundError):
+                while graph in self._through_outage(read, deadline).json().get("queue", ()):
+                    if monotonic() >= deadline:
+                        raise WaitTimeoutError(f"the run {graph} is still queued behind another run of {schedule}")
+                    sleep(QUEUE_POLL_SECONDS)
 
 
 def _recount(report: views.Graph, event: views.NodeEvent) -> None:

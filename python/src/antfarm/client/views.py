@@ -59,6 +59,7 @@ class Schedule(TypedDict):
     params: NotRequired[dict[str, str]]
     paused: bool
     paused_by_restore: bool
+    queue: NotRequired[list[str]]
     queued: int
     running: int
     timezone: str

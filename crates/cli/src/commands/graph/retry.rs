@@ -20,7 +20,7 @@ use crate::output::retry_plan;
 /// How long to wait for the graph's cancelled attempts to stop. They stop within `kill_grace`, or within a lease if
 /// their forager is dead.
 const MAX_WAIT_FOR_ATTEMPTS: Duration = Duration::from_mins(1);
-pub(crate) const PAUSE: Duration = Duration::from_millis(200);
+const PAUSE: Duration = Duration::from_millis(200);
 
 /// Continue a finished graph, keeping what succeeded
 ///

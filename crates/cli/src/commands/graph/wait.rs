@@ -11,7 +11,8 @@ use crate::output::{hints, outcome, watch};
 
 /// Wait for graphs to finish; the exit status reports the outcome
 ///
-/// Keeps waiting through failovers. A graph that is paused or needs a decision has not finished.
+/// Keeps waiting through failovers. A graph that is paused or needs a decision has not finished. The id
+/// may be that of a queued run of a schedule.
 #[derive(Debug, Args)]
 #[command(after_long_help = include_str!("../../help/graph-wait.txt"))]
 pub(super) struct Wait {
@@ -30,7 +31,8 @@ pub(super) async fn until_finished(ids: &[String], client: &Client, console: &Co
     let mut graphs = Vec::new();
     for id in ids {
         let message = format!("{id} continues; wait for it again with `antfarm graph wait {id}`");
-        let ended = async { watch::until_ended(client.watch(id).await?, client, console).await };
+        let ended =
+            async { watch::until_ended(watch::once_submitted(id, client, console).await?, client, console).await };
         graphs.push(unless_interrupted(console, &message, ended).await?);
     }
     console.result(&json!({"graphs": graphs}), || graphs.iter().map(outcome::summary).collect())?;

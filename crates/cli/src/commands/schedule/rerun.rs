@@ -6,9 +6,8 @@ use antfarm_client::api::requests::RerunRequest;
 use antfarm_client::views::{Graph, PastRun, Reruns};
 use antfarm_client::{Client, view};
 use clap::Args;
-use tokio::time::sleep;
 
-use crate::commands::graph::retry::{Choices, PAUSE, describe, once_stopped};
+use crate::commands::graph::retry::{Choices, describe, once_stopped};
 use crate::console::Console;
 use crate::exit::{Exit, Stop};
 use crate::output::{hints, outcome, watch, words};
@@ -119,13 +118,8 @@ impl Rerun {
     }
 
     async fn until_ended(&self, run: &PastRun, client: &Client, console: &Console) -> anyhow::Result<Graph> {
-        let request = view!(RerunRequest { from: run.time.clone(), to: run.time.clone(), list_only: true });
-        while run.state == "queued"
-            && client.rerun_schedule(&self.id, &request).await?.runs.iter().any(|run| run.state == "queued")
-        {
-            sleep(PAUSE).await;
-        }
-        let graph = watch::until_ended(client.watch(&run.graph).await?, client, console).await?;
+        let started = watch::once_submitted(&run.graph, client, console).await?;
+        let graph = watch::until_ended(started, client, console).await?;
         console.info(outcome::summary(&graph).trim_end());
         if graph.state != "succeeded" {
             console.hint(&hints::of(&graph.id, &graph));

@@ -69,9 +69,8 @@ impl Trigger {
         }
         if run.state == "queued" {
             console.info(&format!("the run is queued and has no graph yet; see `antfarm schedule show {}`", self.id));
-        } else {
-            console.hint(&format!("  wait for it: antfarm graph wait {graph}"));
         }
+        console.hint(&format!("  wait for it: antfarm graph wait {graph}"));
         Ok(())
     }
 }

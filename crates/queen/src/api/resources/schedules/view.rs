@@ -79,6 +79,7 @@ impl Snapshot {
         view.history = Some(self.record.history().rev().map(|entry| zone.entry(entry)).collect());
         view.tzdb = Some(antfarm_calendar::tzdb_version().to_owned());
         view.blocked_by = self.blockers.iter().map(blocker).collect();
+        view.queue = self.record.queue().map(|run| run.graph_id(definition).to_string()).collect();
         view.bundle = self.record.bundle().map(|digest| digest.to_string());
         view
     }

@@ -1,18 +1,21 @@
 """What a pipeline's owner gets from a real cluster: signed notifications, the health of schedules, and logs."""
 
 import json
+import os
 import queue
 import re
 import subprocess
 import threading
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 import httpx
 import pytest
-from clusters import PATIENCE_SECONDS
+from clusters import PATIENCE_SECONDS, kill_leader, wait_until
 from standardwebhooks import Webhook, WebhookVerificationError
 
+from antfarm.errors import NotFoundError, WaitTimeoutError
 from antfarm.local import dev, find_binary
 
 GRAPH = """# comments stay
@@ -30,13 +33,16 @@ nodes:
 
 
 @contextmanager
-def receiver():
+def receiver(is_down=None, refused=None):
     requests = queue.Queue()
 
     class Handler(BaseHTTPRequestHandler):
         def do_POST(self):
-            requests.put((self.rfile.read(int(self.headers["content-length"])), dict(self.headers)))
-            self.send_response(204)
+            accepts = not (is_down and is_down.is_set())
+            body = self.rfile.read(length := int(self.headers["content-length"]))
+            if len(body) == length:  # otherwise its sender was killed
+                (requests if accepts else refused).put((body, dict(self.headers)))
+            self.send_response(204 if accepts else 503)
             self.end_headers()
 
     with ThreadingHTTPServer(("127.0.0.1", 0), Handler) as server:
@@ -88,3 +94,60 @@ def test_an_owner_learns_of_a_failed_graph_and_of_a_schedule_that_fails_and_reco
             shown = json.loads(run(cluster, "schedule", "show", "night", "--json").stdout)
             assert (shown["health"]["status"], shown["expect_within"]) == (status, "26h")
             assert ("night" in run(cluster, "schedule", "list", "--state=unhealthy").stdout) == (status != "ok")
+
+
+def test_a_wait_for_a_queued_run_ends_with_its_graph(tmp_path):
+    with dev(queens=1, foragers=1, default=False) as cluster, ThreadPoolExecutor() as pool:
+        graph = {"nodes": {"a": {"run": f"until test -e {tmp_path}/go; do sleep 0.05; done"}}}
+        cluster.client.apply_schedule("a-manual", {"cron": "0 0 29 2 *", "graph": graph})
+        _, queued = (cluster.client.trigger_schedule("a-manual")["graph"] for _ in range(2))
+        assert cluster.client.schedule("a-manual")["queue"] == [queued]
+        with pytest.raises(WaitTimeoutError, match="still queued"):
+            cluster.client.wait(queued, timeout=0.1)
+        with pytest.raises(NotFoundError):
+            cluster.client.wait("a-manual-20200101T000000Z")
+        command = [find_binary(), "graph", "wait", queued, "--server", cluster.env["ANTFARM_SERVER"]]
+        with subprocess.Popen(command, stderr=subprocess.PIPE, text=True) as waiting:
+            waited = pool.submit(cluster.client.wait, queued, timeout=PATIENCE_SECONDS)
+            first_line = waiting.stderr.readline()
+            (tmp_path / "go").touch()
+            assert "is queued" in first_line
+            assert waiting.wait(PATIENCE_SECONDS) == 0
+        assert waited.result()["state"] == "succeeded"
+
+
+def test_each_scheduled_failure_is_reported_through_leader_kills_and_an_outage_of_the_receiver():
+    """`.ci/long notifications` runs it with 20 kills."""
+    kills = int(os.environ.get("ANTFARM_TEST_KILLS", "2"))
+    failures_per_kill = min(kills, 10)
+    is_down, refused = threading.Event(), queue.Queue()
+    with receiver(is_down, refused) as (url, requests), dev(args=["--notify", url], default=False) as cluster:
+        client = cluster.client
+        webhook = Webhook(re.search(r"whsec_[^\"]+", (cluster.dir / "queen-1/queen.toml").read_text())[0])
+        graph = {"nodes": {"a": {"run": "false", "retries": 0}}}
+        client.apply_schedule("night", {"every": "1s", "overlap": "allow", "catch_up": "all", "graph": graph})
+        for kill in range(kills):
+            if kill == kills // 4:
+                is_down.set()
+            runs = (kill + 1) * failures_per_kill
+            wait_until(lambda runs=runs: client.schedule("night")["totals"]["started"] >= runs)
+            if kill == kills // 2:
+                refused.get(timeout=PATIENCE_SECONDS)
+                is_down.clear()
+            kill_leader(cluster)
+        client.pause_schedule("night")
+        wait_until(lambda: client.schedule("night")["running"] == 0)
+        failed = {graph["id"] for graph in client.graphs(state="failed")}
+        assert len(failed) == client.schedule("night")["totals"]["started"] >= kills * failures_per_kill
+
+        ids, messages = {}, 0
+        while not failed <= ids.keys():
+            body, headers = requests.get(timeout=PATIENCE_SECONDS)
+            message = webhook.verify(body, headers)
+            alone = {**message["data"], "type": message["type"], "id": headers["webhook-id"]}
+            for event in message["data"].get("events", [alone]):
+                if event["type"] == "graph.failed":
+                    assert ids.setdefault(event["graph"], event["id"]) == event["id"]
+            messages += 1
+        assert len(set(ids.values())) == len(failed)
+        print(f"{len(failed)} failures in {messages} messages, through {kills} leader kills")

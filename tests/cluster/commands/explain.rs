@@ -41,6 +41,24 @@ fn node_explain_gives_the_reason_for_each_kind_of_waiting_node() {
 }
 
 #[test]
+fn a_backoff_is_explained_with_its_cause_and_an_unknown_pin_gets_a_warning() {
+    let cluster = Cluster::spec().foragers(1).script("flaky", "echo 'not ready' >&2; exit 1").start();
+    cluster.put_tool("flaky", r#"{"cost_class": "io", "retries": 3, "backoff": {"initial": "1h", "max": "1h"}}"#);
+    let graph = json!({"id": "g", "nodes": {
+        "a": {"tool": "flaky", "pin": "forager-1"}, "b": {"tool": "noop", "pin": "forager1"},
+    }});
+    let warnings = cluster.command(&["submit", "-"]).stdin(&graph.to_string()).run().exits(0).stderr;
+    assert!(warnings.contains("nodes.b.pin: no forager is named forager1") && !warnings.contains("nodes.a"));
+    assert!(warnings.contains("did you mean"), "{warnings}");
+    assert!(wait_for_explanation(&cluster, "g/a", "held_back").contains("the last one: exit code 1: not ready"));
+    let listed = cluster.antfarm(&["graph", "show", "g", "--nodes"]).exits(0).stdout;
+    assert!(
+        listed.contains("1 of its 4 allowed attempts failed") && listed.contains("pinned to forager forager1"),
+        "{listed}"
+    );
+}
+
+#[test]
 fn node_explain_names_the_failed_instance_of_a_failed_array() {
     let script = r#"test "$ANTFARM_ARRAY_INDEX" != 1 && echo 1"#;
     let cluster = Cluster::spec().foragers(1).slots(1).script("second", script).start();

@@ -184,7 +184,10 @@ pub enum Refusal {
     #[error("at most {0} forager names can be revoked: rotate the CA to exclude more")]
     TooManyRevokedForagers(usize),
     /// Only a finished graph can be retried.
-    #[error("the graph has not finished: it runs, or waits for a decision or an approval; see `antfarm graph show`")]
+    #[error(
+        "the graph has not finished: it runs, or waits for a decision or an approval; see `antfarm graph show`, or stop it \
+         first with `antfarm graph cancel`"
+    )]
     GraphUnfinished,
     /// Cancelled attempts of the graph may still be running.
     #[error("cancelled attempts of the graph are still stopping: try again when they have ended")]

@@ -1,5 +1,7 @@
 //! `antfarm graph show`: prints one graph, and optionally its nodes.
 
+use std::collections::BTreeMap;
+
 use antfarm_client::api::InstanceState;
 use antfarm_client::views::{Graph, Node, NodeFlowView};
 use antfarm_client::{Client, Page, Seen, Watch};
@@ -17,6 +19,9 @@ use crate::table::{self, Table};
 
 /// The maximum number of nodes to list. Users can narrow a longer list with `--state`.
 const MAX_NODES: usize = 10_000;
+
+/// The most nodes whose wait is explained in a listing. Each takes a request.
+const MAX_EXPLAINED: usize = 20;
 
 /// Show one graph
 ///
@@ -58,14 +63,28 @@ impl Show {
             return Ok(Exit::Done);
         }
         let nodes = self.all_nodes(client).await?;
+        let waits = if console.json() { BTreeMap::new() } else { self.waits(&nodes, client).await };
         let mut document = json!(graph);
         document["node_list"] = json!(nodes);
-        console.result(&document, || format!("{}{}\n{}", summary(&graph), approvals(&graph), listing(&nodes)))?;
+        console.result(&document, || {
+            format!("{}{}\n{}", summary(&graph), approvals(&graph), listing(&graph, &nodes, &waits))
+        })?;
         console.hint(&hints);
         if nodes.len() >= MAX_NODES {
             console.info(&format!("only the first {MAX_NODES} are listed; filter them with --state or --parent"));
         }
         Ok(Exit::Done)
+    }
+
+    /// What the first nodes that have not started wait for. The listing is worth showing without an explanation.
+    async fn waits<'a>(&self, nodes: &'a [Node], client: &Client) -> BTreeMap<&'a str, String> {
+        let in_state = |state| nodes.iter().filter(move |node| node.state() == state);
+        let mut waits = BTreeMap::new();
+        for node in in_state(InstanceState::Ready).chain(in_state(InstanceState::Waiting)).take(MAX_EXPLAINED) {
+            let Ok(why) = client.explain(&self.id, &node.id).await else { break };
+            waits.insert(node.id.as_str(), why.explanation.lines().next().unwrap_or_default().to_owned());
+        }
+        waits
     }
 
     async fn all_nodes(&self, client: &Client) -> anyhow::Result<Vec<Node>> {
@@ -147,7 +166,7 @@ fn approvals(graph: &Graph) -> String {
     table::lines(lines.map(|line| format!("  {line}")))
 }
 
-fn listing(nodes: &[Node]) -> String {
+fn listing(graph: &Graph, nodes: &[Node], waits: &BTreeMap<&str, String>) -> String {
     let mut table = Table::new(&["node", "state", "tool", "class", "attempts", "forager", "reason"]);
     for node @ Node { flow, .. } in nodes {
         let state = match &node.instances {
@@ -161,10 +180,24 @@ fn listing(nodes: &[Node]) -> String {
             or_dash(Some(&node.class).filter(|_| flow.approval.is_none() && flow.sub_graph.is_none())),
             if node.instances.is_some() { "-".to_owned() } else { node.attempts.to_string() },
             or_dash(node.forager.as_ref()),
-            table::shortened(&flow_reason(flow).or_else(|| node.cause()).unwrap_or_default(), 80),
+            or_dash(
+                reason(graph, node)
+                    .or_else(|| waits.get(node.id.as_str()).cloned())
+                    .map(|text| table::shortened(&text, 80)),
+            ),
         ]);
     }
     table.render()
+}
+
+fn reason(graph: &Graph, node: &Node) -> Option<String> {
+    let of_instance = || {
+        let is_its = |id: &str| id.strip_prefix(&node.id).is_some_and(|rest| rest.starts_with('['));
+        let trouble = graph.troubles.iter().find(|trouble| is_its(&trouble.id))?;
+        Some(format!("{}: {}", trouble.id, trouble.cause()?))
+    };
+    let of_expiry = || (node.state() == InstanceState::Expired).then(|| "its deadline passed".to_owned());
+    flow_reason(&node.flow).or_else(|| node.cause()).or_else(of_instance).or_else(of_expiry)
 }
 
 fn flow_reason(flow: &NodeFlowView) -> Option<String> {

@@ -1,4 +1,4 @@
-//! Warns about nodes that need a shell, the store, labels, secrets or resources, and that no forager can run.
+//! Warns about nodes that need a shell, the store, a pin, labels, secrets or resources that no forager has.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -142,6 +142,7 @@ impl Requests {
         });
         lost.chain(missing_store(state, &unmatched))
             .chain(missing_shell(state, &unmatched))
+            .chain(unknown_pins(state, &unmatched))
             .chain(missing_labels(state, &unmatched))
             .chain(missing_secrets(state, &unmatched))
             .chain(unmatched.iter().filter_map(|node| shortage(state, node)).take(MAX_WARNINGS))
@@ -159,7 +160,9 @@ struct Node<'a> {
 
 impl Node<'_> {
     fn has_requirements(&self) -> bool {
-        self.group.runs_shell() || self.group.uses_store() || self.group.requires.is_some() || !self.request.is_empty()
+        let Group { pin, requires, .. } = self.group;
+        let is_restricted = pin.is_some() || requires.is_some() || !self.request.is_empty();
+        is_restricted || self.group.runs_shell() || self.group.uses_store()
     }
 
     fn fits_on(&self, state: &State, forager: &Forager) -> bool {
@@ -199,6 +202,19 @@ fn missing_shell(state: &State, nodes: &[Node<'_>]) -> Option<Fault> {
     let message = "no forager allows shell commands, so the node waits; set `allow_shell = true` on a forager, or use \
                    `antfarm dev --allow-shell`";
     (!live(state).any(|it| node.group.has_tool(state, it))).then(|| node.warning("run", message))
+}
+
+/// One warning for each name.
+fn unknown_pins(state: &State, nodes: &[Node<'_>]) -> impl Iterator<Item = Fault> {
+    let mut reported = BTreeSet::new();
+    let warning = move |node: &Node<'_>| {
+        let pin = node.group.pin.as_ref().filter(|pin| state.forager_named(pin.as_str()).is_none())?;
+        reported.insert(pin.clone()).then(|| {
+            let suggestion = did_you_mean(pin.as_str(), state.foragers().map(|it| it.name.as_str()));
+            node.warning("pin", format!("no forager is named {pin}, so the node waits{suggestion}"))
+        })
+    };
+    nodes.iter().filter_map(warning).take(MAX_WARNINGS)
 }
 
 /// One warning for each set of labels.

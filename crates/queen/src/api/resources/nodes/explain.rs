@@ -3,6 +3,7 @@
 use antfarm_api::Reason;
 use antfarm_api::requests::NoQuery;
 use antfarm_api::views::{ConditionView, ExplanationView, ObstacleView};
+use antfarm_model::failure_cause;
 use antfarm_scheduler::{
     GraphPhase, Growth, Instance, InstanceId, InstanceState, Obstacle, explain, explain_dependencies,
 };
@@ -91,6 +92,7 @@ pub(crate) async fn show(
         let review = format!("`antfarm cluster review {id}` shows what the foragers ran or still run");
         view.change = view.change.map(|change| format!("{review}; then {change}"));
     }
+    explain_backoff(&api, instance, &explained.reason, &mut view);
     api.explain_worker(instance, &explained.reason, &mut view);
     api.explain_transfer(instance, &explained.reason, &mut view);
     api.explain_lost_input(&id, instance, &explained.reason, &mut view);
@@ -117,6 +119,14 @@ pub(crate) async fn show(
         view.change = view.change.map(|_| ARCHIVED.to_owned());
     }
     Ok(Json(view))
+}
+
+fn explain_backoff(api: &Api, id: InstanceId, reason: &antfarm_scheduler::Reason, view: &mut ExplanationView) {
+    if matches!(reason, antfarm_scheduler::Reason::HeldBack { .. })
+        && let Some(message) = api.shared.replica.read(|state| state.instance(id)?.1.closed.last()?.message.clone())
+    {
+        view.explanation = format!("{}\nthe last one: {}", view.explanation, failure_cause(&for_display(&message)));
+    }
 }
 
 /// A program that writes to a read-only input gets an error that does not name the option.

@@ -1,7 +1,7 @@
 //! Requests about the health of the queens.
 
 use antfarm_api::Operation;
-use antfarm_api::views::{ClusterHealth, NotificationTest, Scrubbed};
+use antfarm_api::views::{ClusterHealth, History, NotificationTest, Scrubbed};
 
 use crate::address::path;
 use crate::client::Client;
@@ -11,6 +11,11 @@ impl Client {
     /// Which queen reaches which, and why the leader last changed. `None` if the responding queen is older than 0.3.0.
     pub async fn cluster_health(&self) -> Result<Option<ClusterHealth>, ClientError> {
         if_supported(self.read(path(Operation::ShowClusterHealth, &[])).await)
+    }
+
+    /// The recent leaders, drills and throughput. `None` if the responding queen is too old.
+    pub async fn cluster_history(&self) -> Result<Option<History>, ClientError> {
+        if_supported(self.read(path(Operation::ShowHistory, &[])).await)
     }
 
     /// Lets the cluster take work although it seems to have started empty by accident. `None` if the responding queen is

@@ -10,7 +10,7 @@ use antfarm_api::DrillState;
 use antfarm_api::views::{ByClass, DrillRecord, History, LeaderRecord, Sample};
 use antfarm_model::WallTime;
 use antfarm_replication::Leadership;
-use antfarm_scheduler::{Event, InstanceState, Outcome};
+use antfarm_scheduler::{Event, InstanceState, Outcome, State};
 use tokio::time::timeout;
 
 use crate::convert::ToApi;
@@ -112,8 +112,9 @@ pub(crate) async fn follow_leaders(shared: Shared) {
             Leadership::Leading { term } => leader == Some(status.member) && term == status.term,
             Leadership::Following { leader: followed } => leader.is_some() && leader == followed,
         };
-        if let Some(leader) = leader.filter(|_| is_current) {
-            let epoch = shared.replica.read(|state| state.epoch(status.term).0);
+        let epoch = shared.replica.read(|state| known_epoch(state, status.term));
+        let is_current = is_current && epoch.is_some();
+        if let Some((leader, epoch)) = leader.zip(epoch).filter(|_| is_current) {
             let now = shared.env.wall_ms();
             let record = LeaderRecord { epoch, member: leader.0, since_ms: now, until_ms: now };
             add_leader(&mut shared.history.lock(), record);
@@ -123,6 +124,12 @@ pub(crate) async fn follow_leaders(shared: Shared) {
             return;
         }
     }
+}
+
+/// A restore changes the epoch of a term. An empty state may be about to learn of one, and a restored state learns the
+/// new epochs with its activation.
+fn known_epoch(state: &State, term: u64) -> Option<u64> {
+    (state.applied().index.0 > 0 && !state.awaits_activation()).then(|| state.epoch(term).0)
 }
 
 fn add_leader(history: &mut History, mut new: LeaderRecord) {
@@ -167,7 +174,7 @@ fn insert<T, K: Ord>(list: &mut Vec<T>, limit: usize, new: T, key: impl Fn(&T) -
 #[cfg(test)]
 mod tests {
     use antfarm_model::{GraphNo, LogIndex, NodeNo};
-    use antfarm_scheduler::{Instances, Position};
+    use antfarm_scheduler::{Instances, Position, RestorePlan};
 
     use super::*;
 
@@ -214,6 +221,14 @@ mod tests {
         let next = LeaderRecord { epoch: 2, ..seen(21_000, 22_000) };
         add(vec![seen(60_000, 60_000), next.clone()]);
         assert_eq!(recorder.current().leaders, [seen(0, 20_000), next]);
+    }
+
+    #[test]
+    fn no_epoch_is_recorded_by_an_empty_queen_or_before_a_restore_is_activated() {
+        let restored =
+            State::new(0).into_restored_assuming(RestorePlan { seed: [1, 2], fence_above: 0 }, antfarm_model::Span(0));
+        assert!(restored.applied().index.0 > 0);
+        assert_eq!([State::new(0), restored].map(|state| known_epoch(&state, 9)), [None, None]);
     }
 
     #[test]

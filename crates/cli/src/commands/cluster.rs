@@ -20,8 +20,8 @@ use std::time::Duration;
 
 use antfarm_client::Client;
 use antfarm_client::api::AlarmName;
-use antfarm_client::views::{self, Alarm, ClusterHealth, Redundancy};
-use antfarm_model::Span;
+use antfarm_client::views::{self, Alarm, ClusterHealth, LeaderRecord, Redundancy};
+use antfarm_model::{Span, WallTime};
 use antfarm_replication::health::Flaw;
 use clap::{Args, Subcommand};
 use serde_json::json;
@@ -185,9 +185,11 @@ impl Status {
         }
         // The status is still worth showing if its queen has stopped responding since.
         let health = client.cluster_health().await.ok().flatten();
+        let leaders = client.cluster_history().await.ok().flatten().map(|it| it.leaders).unwrap_or_default();
         console.result(&Shown { cluster: &cluster, health: health.as_ref() }, || {
             let links = health.as_ref().map(health::links).unwrap_or_default();
-            format!("{}\n{}{links}{}", summary(&cluster, health.as_ref()), listing(&cluster), alarms(&cluster.alarms))
+            let summary = summary(&cluster, health.as_ref(), &leaders);
+            format!("{summary}\n{}{links}{}", listing(&cluster), alarms(&cluster.alarms))
         })?;
         if cluster.leader.is_none() {
             let repair = cluster.alarms.iter().find(|alarm| alarm.name() == AlarmName::RepairPending);
@@ -291,14 +293,20 @@ fn survives(Redundancy { failure_tolerance, spares, self_repair, .. }: &Redundan
     format!("{failures} (spares: {spares}, self-repair: {})", if *self_repair { "on" } else { "off" })
 }
 
-fn summary(cluster @ views::Cluster { redundancy, .. }: &views::Cluster, health: Option<&ClusterHealth>) -> String {
+fn summary(
+    cluster @ views::Cluster { redundancy, .. }: &views::Cluster,
+    health: Option<&ClusterHealth>,
+    leaders: &[LeaderRecord],
+) -> String {
     let ready = &cluster.ready;
     let epoch = cluster.restore_base.unwrap_or(0).saturating_add(cluster.term);
     let leader = cluster.leader.map(|leader| format!("queen {leader}, in term {} (epoch {epoch})", cluster.term));
+    let first = leaders.iter().find(|it| it.epoch == epoch && Some(it.member) == cluster.leader);
     table::fields(&[
         ("cluster", cluster.cluster_id.clone()),
         ("uid", or_dash(cluster.cluster_uid.as_ref())),
         ("leader", leader.unwrap_or_else(|| "none".to_owned())),
+        ("since", or_dash(first.map(|it| WallTime(it.since_ms)))),
         ("elected", or_dash(health.and_then(|it| it.leader_change.as_ref()).filter(|_| cluster.leader.is_some()))),
         ("applied", format!("{} of {} committed entries", cluster.applied_index, cluster.commit_index)),
         ("state", format!("{} (digest)", cluster.state_digest)),

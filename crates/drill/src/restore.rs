@@ -154,8 +154,11 @@ async fn check_files(session: &Session<'_>, backup: &Backup, sample: OutputSampl
 async fn download(session: &Session<'_>, path: &Path) -> anyhow::Result<Backup> {
     let client = &session.queens.client;
     let list = client.list_backups().await?;
-    let cause =
-        if list.every_ms.is_some() { "see `antfarm cluster backups`" } else { "set backup.every on all queens" };
+    let cause = if list.every_ms.is_some() {
+        "a new or restored cluster takes its first within 15 minutes; see `antfarm cluster backups`"
+    } else {
+        "set backup.every on all queens"
+    };
     let backup = list
         .newest()
         .with_context(|| format!("the cluster has no automatic backup: {}", list.error.as_deref().unwrap_or(cause)))?;

@@ -127,6 +127,10 @@ impl Init {
         if members.len() < 3 {
             console.info("warning: a cluster of fewer than three queens stops when one fails");
         }
+        let is_local = |host: &&String| host.parse::<std::net::IpAddr>().is_ok_and(|ip| ip.is_loopback());
+        if [&self.queen, &self.forager].iter().any(|hosts| hosts.iter().filter(is_local).count() > 1) {
+            console.info("warning: these daemons share one machine, so give each its own `data_dir` in its .toml file");
+        }
         if let Some(release) = release {
             console.hint(&format!(
                 "create the namespace, then: {}\nthen: {}",

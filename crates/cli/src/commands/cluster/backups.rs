@@ -57,7 +57,13 @@ fn print(list: &views::Backups, console: &Console) -> anyhow::Result<Exit> {
         fields.extend(list.cluster_uid.clone().map(|uid| ("this cluster", uid)));
         fields.extend(list.error.clone().map(|error| ("latest error", error)));
         let backups = if list.backups.is_empty() { "no backups\n".to_owned() } else { render(&list.backups) };
-        format!("{}\n{backups}", table::fields(&fields))
+        let is_inherited = list.cluster_uid.is_some() && !list.backups.is_empty() && list.newest().is_none();
+        let note = if is_inherited {
+            "\nthis cluster has no backup yet; these are of earlier or other clusters\n"
+        } else {
+            ""
+        };
+        format!("{}\n{backups}{note}", table::fields(&fields))
     })?;
     Ok(Exit::Done)
 }

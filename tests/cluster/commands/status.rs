@@ -27,6 +27,11 @@ fn all_replicas_converge_to_the_same_state() {
     assert!(members.iter().all(|member| member["reachable"] == true && member["voter"] == true), "{status}");
     assert_eq!(status["leader"], cluster.leader().id());
     assert_eq!(status["open_attempts"], 0);
+    wait_until("the time of the election", SHORT_TIMEOUT, || {
+        let text = cluster.antfarm(&["cluster", "status"]).stdout;
+        ensure!(text.lines().any(|line| line.starts_with("since ") && line.ends_with('Z')), "{text}");
+        Ok(())
+    });
 }
 
 #[test]

@@ -185,7 +185,9 @@ impl Status {
         }
         // The status is still worth showing if its queen has stopped responding since.
         let health = client.cluster_health().await.ok().flatten();
-        let leaders = client.cluster_history().await.ok().flatten().map(|it| it.leaders).unwrap_or_default();
+        let history =
+            if cluster.leader.is_some() && !console.json() { client.cluster_history().await.ok() } else { None };
+        let leaders = history.flatten().map(|it| it.leaders).unwrap_or_default();
         console.result(&Shown { cluster: &cluster, health: health.as_ref() }, || {
             let links = health.as_ref().map(health::links).unwrap_or_default();
             let summary = summary(&cluster, health.as_ref(), &leaders);

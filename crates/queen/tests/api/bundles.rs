@@ -218,7 +218,10 @@ async fn the_store_and_the_shell_are_checked_after_many_other_kinds_of_node() {
     let pinned: Vec<_> = (0..300).map(|at| format!("n{at}: {{tool: echo, pin: f{at}}}")).collect();
     let graph = format!("{{id: g, nodes: {{{}, y: {{run: ls}}, z: {{run: ls, outputs: out}}}}}}", pinned.join(", "));
     let warnings = cluster.client().submit_graph(graph, "application/yaml").await.expect("it is valid").graph.warnings;
-    assert_eq!(warnings.iter().map(|warning| &warning.path).collect::<Vec<_>>(), ["nodes.z.outputs", "nodes.y.run"]);
+    let (pins, others): (Vec<_>, Vec<_>) =
+        warnings.iter().map(|warning| &warning.path).partition(|path| path.starts_with("nodes.n"));
+    assert_eq!(others, ["nodes.z.outputs", "nodes.y.run"]);
+    assert_eq!(pins.len(), 16, "the warnings about unknown foragers are bounded");
 }
 
 #[tokio::test(start_paused = true)]

@@ -3,6 +3,7 @@
 use std::io;
 
 use futures_util::future::BoxFuture;
+use http::Uri;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 
 use crate::{Listener, Net, Network, Stream};
@@ -24,6 +25,21 @@ pub fn is_transient_status(status: &str) -> bool {
 }
 
 impl HttpProxy {
+    /// The `host:port` of a proxy's URL.
+    ///
+    /// # Errors
+    /// If the URL has another form. The message omits the URL, which may contain a password.
+    pub fn address_of(url: &str) -> Result<String, &'static str> {
+        let address = || {
+            let uri: Uri = url.parse().ok()?;
+            let (authority, host) = (uri.authority()?, uri.host().filter(|host| !host.is_empty())?);
+            let port = if authority.as_str() == host { 80 } else { authority.port_u16()? };
+            let is_bare = uri.scheme_str() == Some("http") && uri.path() == "/" && !url.contains(['@', '?', '#']);
+            is_bare.then(|| format!("{host}:{port}"))
+        };
+        address().ok_or("proxy must be http://HOST[:PORT], without a user name")
+    }
+
     async fn tunnel(&self, to: &str) -> io::Result<Stream> {
         let mut stream = self.net.connect(&self.address).await?;
         stream.write_all(format!("CONNECT {to} HTTP/1.1\r\nhost: {to}\r\n\r\n").as_bytes()).await?;
@@ -48,5 +64,22 @@ impl Network for HttpProxy {
 
     fn listen<'a>(&'a self, _: &'a str) -> BoxFuture<'a, io::Result<Box<dyn Listener>>> {
         Box::pin(async { Err(io::ErrorKind::Unsupported.into()) })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_url_of_a_proxy_has_only_a_host_and_a_port() {
+        for (url, address) in [("http://p.test", "p.test:80"), ("http://[::1]:3128/", "[::1]:3128")] {
+            assert_eq!(HttpProxy::address_of(url).as_deref(), Ok(address));
+        }
+        for url in
+            ["p:80", "https://p", "http://me:hush@p:80", "http://p:99999", "http://p/x", "http://p?", "http://:1"]
+        {
+            assert!(HttpProxy::address_of(url).is_err(), "{url}");
+        }
     }
 }

@@ -2,6 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
+use antfarm_env::proxy::HttpProxy;
 use serde::{Deserialize, Serialize};
 
 use crate::backend::s3::credentials::variables_in_use;
@@ -98,12 +99,11 @@ impl StoreConfig {
     /// Like [`Self::check`], but also checks the keys for which [`ConfigError`], which is released, has no variant.
     #[doc(hidden)]
     pub fn error_in(&self, section: &str) -> Option<String> {
-        let is_proxy = |url: &str| url.starts_with("http://") && endpoint_host(url).is_some();
         let is_key = |id: &str| !id.is_empty() && id.bytes().all(|byte| byte.is_ascii_graphic());
         if let Err(error) = self.check() {
             Some(error.in_section(section))
-        } else if !self.proxy.as_deref().is_none_or(is_proxy) {
-            Some(format!("{section}.proxy must be http://HOST[:PORT], without a user name"))
+        } else if let Some(Err(error)) = self.proxy.as_deref().map(HttpProxy::address_of) {
+            Some(format!("{section}.{error}"))
         } else if !self.kms_key_id.as_deref().is_none_or(is_key) {
             Some(format!("{section}.kms_key_id must be a key's id, ARN or alias, without spaces"))
         } else {

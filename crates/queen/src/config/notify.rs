@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::fmt;
 use std::path::{Path, PathBuf};
 
+use antfarm_env::proxy::HttpProxy;
 use antfarm_model::{Name, Span};
 use antfarm_scheduler::{Notice, NoticeKind};
 use axum::http::Uri;
@@ -107,9 +108,7 @@ impl Receiver {
 
     /// The `host:port` of its proxy.
     pub(crate) fn proxy(&self) -> Option<String> {
-        let uri = Secret(self.proxy.clone()?).url().ok()?;
-        let is_bare = uri.scheme_str() == Some("http") && uri.path() == "/" && uri.query().is_none();
-        Some(format!("{}:{}", uri.host()?, uri.port_u16().unwrap_or(80))).filter(|_| is_bare)
+        HttpProxy::address_of(self.proxy.as_deref()?).ok()
     }
 
     pub(super) fn resolve_in(&mut self, directory: &Path) {
@@ -143,9 +142,9 @@ impl Receiver {
                 self.link.as_ref().is_some_and(|link| Secret(link.clone()).url().is_err()),
                 "link must begin with https:// or http://",
             ),
-            (self.proxy.is_some() && self.proxy().is_none(), "proxy must be http://HOST[:PORT], without a user name"),
         ];
         let invalid = url.and_then(Result::err).or_else(|| self.secret.as_ref()?.key().err());
+        let invalid = invalid.or_else(|| HttpProxy::address_of(self.proxy.as_deref()?).err());
         invalid.or_else(|| rules.into_iter().find_map(|(is_broken, error)| is_broken.then_some(error))).map(Into::into)
     }
 }

@@ -12,10 +12,9 @@ pub(super) struct Proxy {
 }
 
 impl Proxy {
-    /// `None` if `url` has no host.
+    /// `None` if `url` is invalid.
     pub(super) fn new(url: &str, store: Option<String>) -> Option<Self> {
-        let uri: Uri = url.parse().ok()?;
-        Some(Self { address: format!("{}:{}", uri.host()?, uri.port_u16().unwrap_or(80)), store })
+        Some(Self { address: HttpProxy::address_of(url).ok()?, store })
     }
 
     /// Whether a request in plain HTTP goes to the proxy. Those for credentials are to local addresses, and must not.

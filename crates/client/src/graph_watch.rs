@@ -3,7 +3,8 @@
 use std::time::Duration;
 
 use antfarm_api::{Change, GraphState, InstanceState};
-use tokio::time::Instant;
+use antfarm_model::Schedule;
+use tokio::time::{Instant, sleep};
 
 use crate::client::Client;
 use crate::error::ClientError;
@@ -13,6 +14,9 @@ use crate::views::Graph;
 
 /// How long an established watch keeps retrying while no queen or no leader responds.
 const RETRY_TIMEOUT: Duration = Duration::from_mins(2);
+
+/// The shortest and the longest pause between two reads of a schedule's queue.
+const QUEUE_PAUSES: (Duration, Duration) = (Duration::from_millis(200), Duration::from_secs(5));
 
 /// The current state of a graph and its stream of events.
 ///
@@ -46,6 +50,40 @@ impl Client {
     pub async fn watch(&self, id: &str) -> Result<Watch, ClientError> {
         let (graph, index) = self.graph_with_index(id).await?;
         Ok(Watch::new(self.clone(), graph, index))
+    }
+
+    /// Like [`Self::watch`], but `id` may also be that of a queued run, which has no graph yet. In that case it calls
+    /// `on_queued` with the id of the schedule, and waits for the run to leave the queue.
+    ///
+    /// # Errors
+    /// If the graph does not exist or the run was dropped, or if no leader responds. Once the run is known to be
+    /// queued, an outage must last two minutes to cause an error.
+    pub async fn watch_once_submitted(&self, id: &str, on_queued: impl FnOnce(&str)) -> Result<Watch, ClientError> {
+        let schedules = Schedule::ids_for_run(id);
+        match self.watch(id).await {
+            Err(error) if error.is_not_found() && !schedules.is_empty() => {}
+            found => return found,
+        }
+        for schedule in schedules {
+            if self.is_queued(schedule, id).await? {
+                on_queued(schedule);
+                let began = Instant::now();
+                while through_outage(|| self.is_queued(schedule, id)).await? {
+                    // Each read returns the schedule's whole graph, so a long wait reads less often.
+                    sleep((began.elapsed() / 10).clamp(QUEUE_PAUSES.0, QUEUE_PAUSES.1)).await;
+                }
+                break;
+            }
+        }
+        // Even a run that no queue has shown may have started since the first read.
+        through_outage(|| self.watch(id)).await
+    }
+
+    async fn is_queued(&self, schedule: &str, run: &str) -> Result<bool, ClientError> {
+        match self.show_schedule(schedule).await {
+            Err(error) if error.is_not_found() => Ok(false),
+            shown => shown.map(|it| it.queue.iter().any(|queued| queued == run)),
+        }
     }
 
     /// Watches a graph, starting from the response to its submission.
@@ -120,16 +158,22 @@ impl Watch {
     }
 
     async fn reread(&mut self) -> Result<(), ClientError> {
-        let began = Instant::now();
-        loop {
-            match self.client.graph_with_index(&self.graph.id).await {
-                Ok(read) => {
-                    (self.graph, self.index) = read;
-                    return Ok(());
-                }
-                Err(ClientError::NoLeader(_) | ClientError::OutcomeUnknown(_)) if began.elapsed() < RETRY_TIMEOUT => {}
-                Err(error) => return Err(error),
-            }
+        let (client, id) = (&self.client, &self.graph.id);
+        (self.graph, self.index) = through_outage(|| client.graph_with_index(id)).await?;
+        Ok(())
+    }
+}
+
+/// Repeats a read while no leader responds, for up to [`RETRY_TIMEOUT`].
+async fn through_outage<T, F>(read: impl Fn() -> F) -> Result<T, ClientError>
+where
+    F: Future<Output = Result<T, ClientError>>,
+{
+    let began = Instant::now();
+    loop {
+        match read().await {
+            Err(ClientError::NoLeader(_) | ClientError::OutcomeUnknown(_)) if began.elapsed() < RETRY_TIMEOUT => {}
+            done => return done,
         }
     }
 }
@@ -154,6 +198,7 @@ fn recount(graph: &mut Graph, number: u32, from: InstanceState, to: InstanceStat
 
 #[cfg(test)]
 mod tests {
+    use antfarm_api::ProblemType;
     use serde_json::json;
 
     use super::*;
@@ -197,6 +242,34 @@ mod tests {
             collected.push((index, state.clone(), nodes.waiting, nodes.succeeded));
         }
         collected
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_wait_for_a_queued_run_outlasts_an_outage_longer_than_the_timeout_of_a_request() {
+        let run = "s-20261130T000000Z";
+        let queue = |runs: &[&str]| {
+            let mut schedule = json!(crate::views::Schedule::default());
+            schedule["queue"] = json!(runs);
+            MockResponse::new(200, "", &schedule.to_string())
+        };
+        let mock = MockQueens::default()
+            .respond("a:1", MockResponse::problem(ProblemType::NotFound))
+            .respond("a:1", queue(&[run]));
+        let (client, mut told) = (mock.client(), String::new());
+        let recovery = async {
+            sleep(Duration::from_mins(1)).await;
+            let _ = mock.clone().respond("a:1", queue(&[])).respond("a:1", graph_response(10, "running", 3, 0));
+        };
+        let (watch, ()) = tokio::join!(client.watch_once_submitted(run, |it| told.push_str(it)), recovery);
+        assert_eq!((watch.expect("the run has started").graph().nodes.waiting, told.as_str()), (3, "s"));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_missing_graph_whose_id_no_run_can_have_is_read_once() {
+        let mock = MockQueens::default().respond("a:1", MockResponse::problem(ProblemType::NotFound));
+        let error = mock.client().watch_once_submitted("g-2", |_| ()).await.expect_err("it is missing");
+        assert!(error.is_not_found(), "{error}");
+        assert_eq!(mock.requests(), ["a:1 GET /v1/graphs/g-2"]);
     }
 
     #[tokio::test(start_paused = true)]

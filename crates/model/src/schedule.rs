@@ -92,6 +92,14 @@ impl Schedule {
         self.id_with("manual-", at)
     }
 
+    /// The ids of the schedules whose runs can have the id `run`. A schedule's own id may end in `-manual`, so there
+    /// can be two.
+    pub fn ids_for_run(run: &str) -> Vec<&str> {
+        let start = run.rsplit_once('-').filter(|(_, time)| time.ends_with('Z')).map(|(start, _)| start);
+        let ids = [start.and_then(|start| start.strip_suffix("-manual")), start];
+        ids.into_iter().flatten().filter(|id| !id.is_empty()).collect()
+    }
+
     fn id_with(&self, infix: &str, at: WallTime) -> Name {
         let time = timestamp(at).to_string().replace(['-', ':'], "");
         let id = format!("{:.length$}-{infix}{time}", self.id, length = Self::MAX_ID_LENGTH);

@@ -2,41 +2,20 @@
 
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
-use std::time::Duration;
 
 use antfarm_client::views::Graph;
 use antfarm_client::{Client, ClientError, Seen, Watch};
-use tokio::time::{Instant, sleep, sleep_until};
+use tokio::time::{Instant, sleep_until};
 
 use crate::console::Console;
 use crate::output::{outcome, stalled, words};
 
-/// The interval at which the queue of a schedule is read.
-const QUEUE_POLL: Duration = Duration::from_millis(500);
-
 /// Watches a graph. If the id is that of a queued run of a schedule, it first waits for the run to leave the queue.
 pub(crate) async fn once_submitted(id: &str, client: &Client, console: &Console) -> Result<Watch, ClientError> {
-    match client.watch(id).await {
-        Err(error) if error.is_not_found() => {}
-        found => return found,
-    }
-    // A run's id is its schedule's id, `-manual` after a trigger, and a time.
-    let Some((start, _)) = id.rsplit_once('-').filter(|(_, time)| time.ends_with('Z')) else {
-        return client.watch(id).await;
+    let on_queued = |schedule: &str| {
+        console.info(&format!("{id} is queued; `antfarm schedule show {schedule}` shows what it waits for"));
     };
-    for schedule in start.strip_suffix("-manual").into_iter().chain([start]) {
-        let is_queued = async || match client.show_schedule(schedule).await {
-            Err(error) if error.is_not_found() => Ok(false),
-            shown => shown.map(|it| it.queue.iter().any(|queued| queued == id)),
-        };
-        if is_queued().await? {
-            console.info(&format!("{id} is queued; `antfarm schedule show {schedule}` shows what it waits for"));
-            while is_queued().await? {
-                sleep(QUEUE_POLL).await;
-            }
-        }
-    }
-    client.watch(id).await
+    client.watch_once_submitted(id, on_queued).await
 }
 
 /// Waits until a graph ends. An election only delays the wait.

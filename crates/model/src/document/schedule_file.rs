@@ -302,7 +302,10 @@ mod tests {
             schedule.manual_run_id(WallTime(TIME.at.0 + 1)).as_str(),
             format!("{id}-manual-20261130T233000.001Z")
         );
-        assert!(schedule.run_id(WallTime(u64::MAX)).as_str().starts_with(&id));
+        assert_eq!(Schedule::ids_for_run(&schedule.run_id(WallTime(u64::MAX)).to_string()), [&id]);
+        let manual = schedule.manual_run_id(TIME.at);
+        assert_eq!(Schedule::ids_for_run(manual.as_str()), [&id, &format!("{id}-manual")]);
+        assert!(Schedule::ids_for_run("etl-2").is_empty());
     }
 
     #[test]

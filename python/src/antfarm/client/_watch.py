@@ -14,7 +14,8 @@ from antfarm.client._messages import route
 from antfarm.errors import GoneError, NotFoundError, UnavailableError, WaitTimeoutError
 
 LONG_POLL_SECONDS = 2  # also the delay before a paused queen is noticed
-QUEUE_POLL_SECONDS = 0.5
+MIN_QUEUE_PAUSE_SECONDS = 0.2
+MAX_QUEUE_PAUSE_SECONDS = 5
 
 
 class Watch(Graphs):
@@ -87,20 +88,27 @@ class Watch(Graphs):
         try:
             response = self._through_outage(lambda: self._send(request), deadline)
         except NotFoundError:
-            self._wait_while_queued(graph, deadline)
+            if not (schedules := _schedule_ids_for_run(graph)):
+                raise
+            for schedule in schedules:
+                self._wait_while_queued(graph, schedule, deadline)
             response = self._through_outage(lambda: self._send(request), deadline)
         return response.json(), response.index()
 
-    def _wait_while_queued(self, graph: str, deadline: float) -> None:
-        """A queued run has no graph yet. Its id is its schedule's id, `-manual` after a trigger, and a time."""
-        start, _, time = graph.rpartition("-")
-        for schedule in {start, start.removesuffix("-manual")} if start and time.endswith("Z") else ():
-            read = partial(self._send, route("GET /v1/schedules/{id}", schedule))
-            with suppress(NotFoundError):
-                while graph in self._through_outage(read, deadline).json().get("queue", ()):
-                    if monotonic() >= deadline:
-                        raise WaitTimeoutError(f"the run {graph} is still queued behind another run of {schedule}")
-                    sleep(QUEUE_POLL_SECONDS)
+    def _wait_while_queued(self, run: str, schedule: str, deadline: float) -> None:
+        """A queued run has no graph yet. A long wait reads less often, because a schedule includes its graph."""
+        read, began = partial(self._send, route("GET /v1/schedules/{id}", schedule)), monotonic()
+        with suppress(NotFoundError):
+            while run in self._through_outage(read, deadline).json().get("queue", ()):
+                if (now := monotonic()) >= deadline:
+                    raise WaitTimeoutError(f"the run {run} is still queued behind another run of {schedule}")
+                sleep(min(max((now - began) / 10, MIN_QUEUE_PAUSE_SECONDS), MAX_QUEUE_PAUSE_SECONDS, deadline - now))
+
+
+def _schedule_ids_for_run(run: str) -> set[str]:
+    """The ids of the schedules whose runs can have this id, as `Schedule::ids_for_run` of the Rust model gives them."""
+    start, _, time = run.rpartition("-")
+    return {start, start.removesuffix("-manual")} - {""} if time.endswith("Z") else set()
 
 
 def _recount(report: views.Graph, event: views.NodeEvent) -> None:

@@ -198,7 +198,7 @@ impl Client {
         if first.leader.is_some() || self.servers.len() == 1 {
             return Ok(first);
         }
-        let others = self.status_of_each(self.timeout.min(OTHER_STATUS_TIMEOUT)).await.into_iter().flatten();
+        let others = self.other_views(Operation::ShowCluster).await.into_iter();
         Ok(others.fold(first, |best, other| if rank(&other) > rank(&best) { other } else { best }))
     }
 
@@ -221,16 +221,18 @@ impl Client {
 
     /// Requests the cluster status from every queen, in the order of [`Client::servers`]. A failed request is `None`.
     pub async fn show_cluster_of_each(&self) -> Vec<Option<Cluster>> {
-        self.status_of_each(self.timeout).await
+        self.read_from_each(Operation::ShowCluster, self.timeout).await
     }
 
-    async fn status_of_each(&self, within: Duration) -> Vec<Option<Cluster>> {
+    /// The responses of all queens that answer quickly, for a read that the first queen could not answer well.
+    pub(crate) async fn other_views<T: DeserializeOwned>(&self, operation: Operation) -> Vec<T> {
+        self.read_from_each(operation, self.timeout.min(OTHER_STATUS_TIMEOUT)).await.into_iter().flatten().collect()
+    }
+
+    async fn read_from_each<T: DeserializeOwned>(&self, operation: Operation, within: Duration) -> Vec<Option<T>> {
         let requests = self.servers.iter().map(async |server| {
-            let answer = timeout(
-                within,
-                self.transport.ask(server, &Ask::read(Operation::ShowCluster.path()), Copies::Harmless),
-            )
-            .await;
+            let answer =
+                timeout(within, self.transport.ask(server, &Ask::read(operation.path()), Copies::Harmless)).await;
             answer.ok()?.ok()?.json().ok()
         });
         futures_util::future::join_all(requests).await

@@ -113,13 +113,13 @@ pub(crate) async fn follow_leaders(shared: Shared) {
             Leadership::Following { leader: followed } => leader.is_some() && leader == followed,
         };
         let epoch = shared.replica.read(|state| known_epoch(state, status.term));
-        let is_current = is_current && epoch.is_some();
-        if let Some((leader, epoch)) = leader.zip(epoch).filter(|_| is_current) {
+        let current = leader.zip(epoch).filter(|_| is_current);
+        if let Some((leader, epoch)) = current {
             let now = shared.env.wall_ms();
             let record = LeaderRecord { epoch, member: leader.0, since_ms: now, until_ms: now };
             add_leader(&mut shared.history.lock(), record);
         }
-        let interval = if is_current { CHECK_WITH_LEADER } else { CHECK_WITHOUT_LEADER };
+        let interval = if current.is_some() { CHECK_WITH_LEADER } else { CHECK_WITHOUT_LEADER };
         if matches!(timeout(interval, leadership.changed()).await, Ok(Err(_))) {
             return;
         }

@@ -7,6 +7,9 @@ use crate::escape;
 use crate::exit::Exit;
 use crate::output::{hints, words};
 
+/// The reason of an expired instance that has no other.
+pub(crate) const EXPIRY: &str = "its deadline passed";
+
 /// Summarizes a finished graph, as in `nightly succeeded: 163 of 163 nodes succeeded, in 21.4 s`, with a further line
 /// for each problem. The text ends with a line break.
 pub(crate) fn summary(graph: &Graph) -> String {
@@ -78,7 +81,7 @@ pub(crate) fn problem_lines(graph @ Graph { flow, .. }: &Graph) -> String {
     // The hints below the summary name the log of the first failure.
     let hinted = graph.troubles.iter().find(|trouble| trouble.state == "failed").map(|trouble| &trouble.id);
     let trouble = |trouble: &Trouble, note: &str| {
-        let default_reason = if trouble.state == "expired" { "its deadline passed" } else { "no reason was recorded" };
+        let default_reason = if trouble.state == "expired" { EXPIRY } else { "no reason was recorded" };
         let cause = trouble.cause().unwrap_or_else(|| default_reason.to_owned());
         let forager = trouble.forager.as_ref().map(|name| format!(" (on forager {name})")).unwrap_or_default();
         let has_more = hints::has_lines(trouble.reason.as_deref());

@@ -63,7 +63,7 @@ impl Show {
             return Ok(Exit::Done);
         }
         let nodes = self.all_nodes(client).await?;
-        let waits = if console.json() { BTreeMap::new() } else { self.waits(&nodes, client).await };
+        let waits = if console.json() { BTreeMap::new() } else { self.waits(&graph, &nodes, client).await };
         let mut document = json!(graph);
         document["node_list"] = json!(nodes);
         console.result(&document, || {
@@ -76,9 +76,9 @@ impl Show {
         Ok(Exit::Done)
     }
 
-    /// What the first nodes that have not started wait for. The listing is worth showing without an explanation.
-    async fn waits<'a>(&self, nodes: &'a [Node], client: &Client) -> BTreeMap<&'a str, String> {
-        let in_state = |state| nodes.iter().filter(move |node| node.state() == state);
+    /// What the first nodes without a reason wait for. The listing is worth showing even if a request fails.
+    async fn waits<'a>(&self, graph: &Graph, nodes: &'a [Node], client: &Client) -> BTreeMap<&'a str, String> {
+        let in_state = |state| nodes.iter().filter(move |node| node.state() == state && reason(graph, node).is_none());
         let mut waits = BTreeMap::new();
         for node in in_state(InstanceState::Ready).chain(in_state(InstanceState::Waiting)).take(MAX_EXPLAINED) {
             let Ok(why) = client.explain(&self.id, &node.id).await else { break };
@@ -196,7 +196,7 @@ fn reason(graph: &Graph, node: &Node) -> Option<String> {
         let trouble = graph.troubles.iter().find(|trouble| is_its(&trouble.id))?;
         Some(format!("{}: {}", trouble.id, trouble.cause()?))
     };
-    let of_expiry = || (node.state() == InstanceState::Expired).then(|| "its deadline passed".to_owned());
+    let of_expiry = || (node.state() == InstanceState::Expired).then(|| outcome::EXPIRY.to_owned());
     flow_reason(&node.flow).or_else(|| node.cause()).or_else(of_instance).or_else(of_expiry)
 }
 

@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use antfarm_scheduler::{Notice, NoticeKind, Rule};
+use antfarm_scheduler::{Notice, NoticeKind, Rule, State};
 use futures_util::future::join_all;
 use tokio::time::sleep;
 
@@ -103,6 +103,12 @@ pub(crate) async fn run(shared: Shared) {
     tokio::join!(join_all(receivers.map(|receiver| report_stalls(&shared, receiver))), check_receivers(&shared));
 }
 
+/// What to append to an alarm's message, so that nobody mistakes a drill for an outage.
+pub(crate) fn drill_note(state: &State) -> &'static str {
+    let is_running = state.drill().is_some_and(|drill| drill.outcome.is_none());
+    if is_running { " (a drill is running, and may be the cause)" } else { "" }
+}
+
 /// Sends one message for each time that this queen raises `commit_stalled`.
 async fn report_stalls(shared: &Shared, to: &Receiver) {
     let mut is_reported = false;
@@ -110,7 +116,8 @@ async fn report_stalls(shared: &Shared, to: &Receiver) {
         sleep(POLL).await;
         let stall = shared.alarms.stall();
         if let Some(alarm) = stall.as_ref().filter(|_| !is_reported) {
-            let notice = Notice::new(NoticeKind::AlarmRaised, shared.cluster_wall(), &alarm.message);
+            let detail = format!("{}{}", alarm.message, shared.replica.read(drill_note));
+            let notice = Notice::new(NoticeKind::AlarmRaised, shared.cluster_wall(), &detail);
             let notice = Notice { subject: Some(alarm.name.as_str().into()), ..notice };
             shared.deliver(to, &Message::of_notice(Message::random_id(shared), &notice)).await;
         }

@@ -4,6 +4,7 @@ import json
 import os
 import queue
 import re
+import signal
 import subprocess
 import threading
 from concurrent.futures import ThreadPoolExecutor
@@ -12,7 +13,7 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 import httpx
 import pytest
-from clusters import PATIENCE_SECONDS, kill_leader, wait_until
+from clusters import PATIENCE_SECONDS, kill_leader, leader_pid, wait_until
 from standardwebhooks import Webhook, WebhookVerificationError
 
 from antfarm.errors import NotFoundError, WaitTimeoutError
@@ -94,6 +95,21 @@ def test_an_owner_learns_of_a_failed_graph_and_of_a_schedule_that_fails_and_reco
             shown = json.loads(run(cluster, "schedule", "show", "night", "--json").stdout)
             assert (shown["health"]["status"], shown["expect_within"]) == (status, "26h")
             assert ("night" in run(cluster, "schedule", "list", "--state=unhealthy").stdout) == (status != "ok")
+
+
+def test_an_alarm_during_a_drill_says_so():
+    with receiver() as (url, requests), dev(foragers=1, args=["--notify", url], default=False) as cluster:
+
+        def renew():
+            cluster.client.request("PUT", "/v1/drills/drill-0000000000000007", body={"plan": "by hand"})
+
+        renew()
+        os.kill(paused := leader_pid(cluster), signal.SIGSTOP)
+        try:
+            wait_until(lambda: renew() or not requests.empty())
+        finally:
+            os.kill(paused, signal.SIGCONT)
+        assert "a drill is running" in json.loads(requests.get()[0])["data"]["text"]
 
 
 def test_a_wait_for_a_queued_run_ends_with_its_graph(tmp_path):

@@ -17,7 +17,7 @@ use tokio::time::sleep;
 use super::context::Context;
 use super::worker::Worker;
 use crate::config::notify::Receiver;
-use crate::notify::{Message, POLL};
+use crate::notify::{Message, POLL, drill_note};
 
 /// A receiver gets this many messages within [`WINDOW`] at once. Later ones wait, and so become summaries.
 const BURST: usize = 10;
@@ -166,11 +166,12 @@ async fn report_alarms(context: &Context) {
         let mut alarms = context.shared.alarms.all();
         alarms.retain(|alarm| ![AlarmName::CommitStalled, AlarmName::DecisionNeeded].contains(&alarm.name()));
         let mut current = BTreeMap::<Arc<str>, Arc<str>>::new();
+        let note = context.read(drill_note);
         for alarm in alarms.into_iter().take(MAX_BATCH) {
             let member = alarm.member.map(|member| format!(" for queen {member}")).unwrap_or_default();
             let key = format!("{}{member}{}", alarm.name, if alarm.critical { " (critical)" } else { "" });
             last_seen.insert(key.as_str().into(), now);
-            current.insert(key.into(), format!("{:.500}", alarm.message).into());
+            current.insert(key.into(), format!("{:.500}{note}", alarm.message).into());
         }
         last_seen.retain(|_, at| now.saturating_sub(*at) < FORGET_ALARM_AFTER);
         let is_new_leader = now.saturating_sub(began) < FORGET_ALARM_AFTER;

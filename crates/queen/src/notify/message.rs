@@ -123,6 +123,8 @@ fn describe(notice: &Notice) -> String {
         NoticeKind::ScheduleFailing => format!("The schedule {schedule} is failing"),
         NoticeKind::ScheduleLate => format!("The schedule {schedule} is late"),
         NoticeKind::ScheduleRecovered => format!("The schedule {schedule} has recovered"),
+        NoticeKind::ApprovalWaiting if graph.is_empty() => "More nodes wait for an approval".to_owned(),
+        NoticeKind::DecisionWaiting if graph.is_empty() => "More nodes need a decision".to_owned(),
         NoticeKind::ApprovalWaiting => format!("{graph}/{subject} waits for an approval"),
         NoticeKind::DecisionWaiting => format!("{graph}/{subject} needs a decision"),
         NoticeKind::AlarmRaised => format!("The alarm {subject} is raised"),

@@ -55,13 +55,19 @@ impl Step<'_> {
     /// Nobody has been told of what began to wait while there was no receiver, such as the decisions after a restore.
     fn announce_pending(&mut self) {
         let mut notices = Vec::new();
-        for kind in [Pending::Decision, Pending::Approval] {
+        for (kind, notice_kind) in
+            [(Pending::Decision, NoticeKind::DecisionWaiting), (Pending::Approval, NoticeKind::ApprovalWaiting)]
+        {
             let first_after = |after| self.state.pending(kind, None, after).next();
             let next_node = |id: &InstanceId| first_after(Some(InstanceId { index: u32::MAX, ..*id }));
-            let firsts = std::iter::successors(first_after(None), next_node).take(MAX_ANNOUNCED);
-            notices.extend(firsts.filter_map(|InstanceId { graph, node, index }| {
+            let mut firsts = std::iter::successors(first_after(None), next_node);
+            notices.extend(firsts.by_ref().take(MAX_ANNOUNCED).filter_map(|InstanceId { graph, node, index }| {
                 self.of_waiting(&Instances { graph, node, start: index, len: 1 }, &mut BTreeSet::new())
             }));
+            if firsts.next().is_some() {
+                let detail = format!("only {MAX_ANNOUNCED} were announced; `antfarm node pending` lists all");
+                notices.push(Notice::new(notice_kind, self.wall(), &detail));
+            }
         }
         for notice in notices {
             self.outbox().push(notice);

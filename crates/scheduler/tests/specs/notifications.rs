@@ -124,6 +124,17 @@ fn a_restored_cluster_announces_each_node_that_needs_a_decision_once() {
 }
 
 #[test]
+fn the_first_receivers_are_told_if_more_nodes_wait_than_are_announced() {
+    let mut cluster = Cluster::notified();
+    cluster.apply(vec![receivers(&[])]);
+    let nodes: Vec<_> = (0..502).map(|node| format!(r#""n{node}": {{"approval": {{"prompt": "Ship?"}}}}"#)).collect();
+    cluster.submit_nodes("ask", &format!("{{{}}}", nodes.join(",")));
+    cluster.apply(vec![receivers(&["team"])]);
+    let last = "500 approval.waiting /: only 500 were announced; `antfarm node pending` lists all";
+    assert_eq!(cluster.notices().lines().last(), Some(last));
+}
+
+#[test]
 fn a_notice_stays_until_every_receiver_has_it_and_a_new_receiver_gets_only_later_ones() {
     let mut cluster = Cluster::notified();
     let advance = |receiver, delivered| {

@@ -1,4 +1,4 @@
-"""Compares two builds of Antfarm and other systems, in alternating runs. Prints a Markdown table for each row."""
+"""Compares Antfarm with other systems and an earlier build, in alternating runs. Prints a table for each row."""
 
 import argparse
 import importlib.util
@@ -49,8 +49,8 @@ def main() -> None:
 def parse_arguments() -> tuple[argparse.Namespace, dict[str, Row]]:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.ArgumentDefaultsHelpFormatter)
     add = parser.add_argument
-    add("old", type=executable, help="path of the earlier build")
-    add("new", type=executable, help="path of the current build, whose `antfarm bench` drives both")
+    add("old", type=executable, nargs="?", help="path of an earlier build to compare with")
+    add("new", type=executable, help="path of the current build, whose `antfarm bench` also drives the earlier one")
     add("--only", nargs="+", metavar="NAME", default=["deployed"], help="rows, or deployed, plaintext or stability")
     add("--rounds", type=positive, metavar="N", default=3, help="runs of each command")
     add("--percent", type=positive, metavar="N", default=100, help="scales the numbers of tasks and trials")
@@ -68,6 +68,8 @@ def parse_arguments() -> tuple[argparse.Namespace, dict[str, Row]]:
     except OSError as error:
         parser.error(f"cannot write {options.json}: {error.strerror}")
     rows = {name: row for choice in options.only for name, row in choices[choice].items()}
+    if not options.old:
+        rows = {name: row.without_build("old") for name, row in rows.items()}
     for need in sorted(
         {need for row in rows.values() for one in row.figures.values() for need in missing(one.command)}
     ):

@@ -23,6 +23,10 @@ class Row(NamedTuple):
     figures: dict[str, Figure]
     ratios: list[tuple[str, str]]
 
+    def without_build(self, build: str) -> "Row":
+        figures = {name: figure for name, figure in self.figures.items() if figure.build != build}
+        return Row(self.title, figures, [pair for pair in self.ratios if all(name in figures for name in pair)])
+
 
 def row(title: str, main: Figure, own: dict[str, Figure] | None = None, peers: dict[str, Figure] | None = None) -> Row:
     """Measures `main` and `own` with both builds. Divides new by old, and `main` by each of `own` and `peers`."""

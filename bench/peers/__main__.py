@@ -16,8 +16,8 @@ MAX_SETTLE_MS = 5000
 # For each system: its measurements, and its options with their defaults.
 SYSTEMS: dict[str, tuple[list[str], dict[str, int]]] = {
     "ray": (FUNCTIONS, {"tasks": 5000, "runs": 3, "trials": 300}),
-    "python": (SHAPES, {"tasks": 10_000, "runs": 3, "workers": 1, "slots": 2}),
-    "arrays": (["all", "small_chains", "large_chains", "readers"], {"runs": 3}),
+    "python": (SHAPES, {"secure": False, "tasks": 10_000, "runs": 3, "workers": 1, "slots": 2}),
+    "arrays": (["all", "small_chains", "large_chains", "readers"], {"secure": False, "runs": 3}),
     "dask": (FUNCTIONS, {"tasks": 3000, "runs": 3, "trials": 300}),
     "celery": (FUNCTIONS, {"tasks": 5000, "runs": 3, "trials": 300}),
     "hyperqueue": (["program"], {"tasks": 3000, "runs": 3, "workers": 3, "slots": 8}),

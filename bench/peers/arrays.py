@@ -3,6 +3,7 @@
 import itertools
 import multiprocessing
 import os
+import ssl
 import statistics
 import time
 from argparse import Namespace
@@ -14,12 +15,12 @@ from multiprocessing.pool import Pool
 from pathlib import Path
 from subprocess import check_output
 from typing import Any
-from urllib.request import urlopen
+from urllib.request import Request, urlopen
 
 from blake3 import blake3
 
 from antfarm import Client, Graph, dev, task
-from antfarm.local import find_binary
+from antfarm.local import DevCluster, find_binary
 
 from .array_tasks import (
     Array,
@@ -85,8 +86,9 @@ def measure(options: Namespace) -> Result:
             "antfarm": check_output([find_binary(), "--version"], text=True).split()[1],
             "ray": ray.__version__,
             "runs": options.runs,
+            "secure": options.secure,
         }
-        with dev(queens=3, foragers=CPUS, slots=1, dir=Path("antfarm-data")) as cluster:
+        with dev(queens=3, foragers=CPUS, slots=1, secure=options.secure, dir=Path("antfarm-data")) as cluster:
             contenders: dict[str, Contender] = {
                 "copies": partial(on_antfarm, cluster.client, False),
                 "options": partial(on_antfarm, cluster.client, True),
@@ -98,9 +100,9 @@ def measure(options: Namespace) -> Result:
                 "no_files": partial(on_antfarm_without_files, cluster.client),
             }
             for name in WORKLOADS if options.measurement == "all" else [options.measurement]:
-                before = moved_bytes(cluster.client)
+                before = moved_bytes(cluster)
                 summary = compare(WORKLOADS[name], contenders, options.runs)
-                share = (moved_bytes(cluster.client) - before) / input_bytes(WORKLOADS[name], 3 * (options.runs + 1))
+                share = (moved_bytes(cluster) - before) / input_bytes(WORKLOADS[name], 3 * (options.runs + 1))
                 result[name] = {**summary, "moved_share": round(share, 2)}
         ray.shutdown()
     return result
@@ -204,8 +206,11 @@ def input_bytes(workload: Workload, runs: int) -> int:
     return runs * workload.chains * (workload.steps + workload.readers) * workload.array_bytes
 
 
-def moved_bytes(client: Client) -> int:
+def moved_bytes(cluster: DevCluster) -> int:
     """The size of all inputs that were not copied. Only a leader counts them."""
-    pages = [urlopen(f"{server}/metrics").read().decode() for server in client.servers]
+    tls = ssl.create_default_context(cafile=cluster.env.get("ANTFARM_CA"))
+    headers = {"Authorization": f"Bearer {token}"} if (token := cluster.env.get("ANTFARM_TOKEN")) else {}
+    requests = [Request(f"{server}/metrics", headers=headers) for server in cluster.client.servers]
+    pages = [urlopen(request, context=tls).read().decode() for request in requests]
     lines = [line.split() for page in pages for line in page.splitlines()]
     return sum(int(line[1]) for line in lines if line and line[0] == "antfarm_moved_input_bytes_total")

@@ -37,8 +37,9 @@ def measure(options: Namespace) -> Result:
         "antfarm": check_output([find_binary(), "--version"], text=True).split()[1],
         "ray": ray.__version__,
     }
-    result |= {"ray_cpus": CPUS, "foragers": options.workers, "slots": options.slots}
-    with dev(queens=3, foragers=options.workers, slots=options.slots, dir=Path("antfarm-data")) as cluster:
+    settings = {"foragers": options.workers, "slots": options.slots, "secure": options.secure}
+    result |= {"ray_cpus": CPUS, **settings}
+    with dev(queens=3, dir=Path("antfarm-data"), **settings) as cluster:
         for shape in SHAPES if options.measurement == "all" else [options.measurement]:
             function, length, is_mapped = SHAPES[shape]
             ours = partial(on_antfarm, cluster.client, function, length, is_mapped)

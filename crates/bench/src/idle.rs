@@ -30,6 +30,9 @@ pub(super) struct Idle {
     /// Duration in seconds
     #[arg(long, value_name = "S", default_value_t = 20, value_parser = clap::value_parser!(u32).range(1..=3_600))]
     seconds: u32,
+    /// Use TLS and tokens
+    #[arg(long)]
+    secure: bool,
 }
 
 #[derive(Debug, Serialize)]
@@ -64,6 +67,7 @@ impl Idle {
             foragers: self.foragers,
             slots: antfarm_forager::DEFAULT_SLOTS,
             log: Some(logging::LOG),
+            secure: self.secure,
             ..Shape::default()
         };
         let cluster = Cluster::start(shape, &[], target).await?;

@@ -45,6 +45,9 @@ pub(super) struct Scale {
     /// Number of waiting nodes, in graphs of 10,000
     #[arg(long, value_name = "N", default_value_t = 1_000_000, value_parser = clap::value_parser!(u32).range(1..=2_000_000))]
     open: u32,
+    /// Use TLS and tokens
+    #[arg(long)]
+    secure: bool,
 }
 
 /// The benchmark's results. Each range gives the median, minimum and maximum across the queens.
@@ -68,7 +71,14 @@ impl Scale {
     }
 
     async fn measure(&self, target: &Target, console: &Console) -> anyhow::Result<Report> {
-        let shape = Shape { queens: 3, foragers: 3, slots: 32, log: Some(logging::LOG), ..Shape::default() };
+        let shape = Shape {
+            queens: 3,
+            foragers: 3,
+            slots: 32,
+            log: Some(logging::LOG),
+            secure: self.secure,
+            ..Shape::default()
+        };
         let mut cluster = Cluster::start(shape, &[], target).await?;
         let first = cluster.healthy().await?;
         backlog::submit(&cluster.client, self.open, console).await?;

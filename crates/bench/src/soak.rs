@@ -48,6 +48,9 @@ pub(super) struct Soak {
     /// Length of a round in seconds
     #[arg(long, value_name = "S", default_value_t = 60, value_parser = clap::value_parser!(u32).range(1..=3_600))]
     seconds: u32,
+    /// Use TLS and tokens
+    #[arg(long)]
+    secure: bool,
 }
 
 /// The measurements of one round. `queen_kib` and `forager_kib` are the highest memory use of any queen and of any
@@ -81,7 +84,14 @@ impl Soak {
 
     async fn measure(&self, target: &Target, console: &Console) -> anyhow::Result<Report> {
         let slots = antfarm_forager::DEFAULT_SLOTS;
-        let shape = Shape { queens: 3, foragers: 3, slots, retention: Some(RETENTION), ..Shape::default() };
+        let shape = Shape {
+            queens: 3,
+            foragers: 3,
+            slots,
+            retention: Some(RETENTION),
+            secure: self.secure,
+            ..Shape::default()
+        };
         let tools = Pattern::Guarded.tools()?;
         let mut cluster = Cluster::start(shape, &tools, target).await?;
         let first = cluster.healthy().await?;

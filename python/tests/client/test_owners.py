@@ -9,6 +9,7 @@ import subprocess
 import threading
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
+from functools import partial
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 import httpx
@@ -99,17 +100,19 @@ def test_an_owner_learns_of_a_failed_graph_and_of_a_schedule_that_fails_and_reco
 
 def test_an_alarm_during_a_drill_says_so():
     with receiver() as (url, requests), dev(foragers=1, args=["--notify", url], default=False) as cluster:
+        start_or_renew = partial(cluster.client.request, "PUT", "/v1/drills/drill-0000000000000007", body={"plan": "x"})
 
-        def renew():
-            cluster.client.request("PUT", "/v1/drills/drill-0000000000000007", body={"plan": "by hand"})
+        def alarms_that_mention_the_drill():
+            start_or_renew()
+            messages = [json.loads(requests.get()[0]) for _ in range(requests.qsize())]
+            return [message for message in messages if "a drill is running" in message["data"]["text"]]
 
-        renew()
+        start_or_renew()
         os.kill(paused := leader_pid(cluster), signal.SIGSTOP)
         try:
-            wait_until(lambda: renew() or not requests.empty())
+            assert wait_until(alarms_that_mention_the_drill)[0]["type"] == "alarm.raised"
         finally:
             os.kill(paused, signal.SIGCONT)
-        assert "a drill is running" in json.loads(requests.get()[0])["data"]["text"]
 
 
 def test_a_wait_for_a_queued_run_ends_with_its_graph(tmp_path):

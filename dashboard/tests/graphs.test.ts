@@ -107,13 +107,17 @@ test("large graphs are grouped, and a failed member is found", async ({ page, cl
   await page.getByLabel("Index").fill("3999");
   await page.keyboard.press("Enter");
   await expect(page.getByRole("heading", { name: "fan[3999] succeeded" })).toBeVisible();
+  // A prefetched attempt that a forager returns counts too, so the total varies from run to run.
+  const { total_attempts: total } = await (await fetch(`${cluster.dashboard}v1/graphs/large/timeline`)).json();
+  expect(total).toBeGreaterThanOrEqual(6_001);
+  const summary = page.getByText(`${total.toLocaleString("en-US")} attempts are drawn`);
   await page.getByRole("link", { name: "Timeline" }).click();
-  await expect(page.getByText(/6,00\d attempts are drawn/)).toBeVisible();
+  await expect(summary).toBeVisible();
   await expect(page.getByRole("link", { name: /call-77, attempt 1: failed/ })).toBeVisible();
   await page.getByTitle("Zoom in").first().click();
-  await expect(page.getByText(/6,00\d attempts are drawn/)).toHaveCount(0);
+  await expect(summary).toHaveCount(0);
   await page.getByRole("link", { name: "Show the whole timeline" }).click();
-  await expect(page.getByText(/6,00\d attempts are drawn/)).toBeVisible();
+  await expect(summary).toBeVisible();
 });
 
 test("the keyboard alone searches, opens, pauses and cancels a graph", async ({ page, cluster }) => {

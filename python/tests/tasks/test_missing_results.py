@@ -5,7 +5,7 @@ from contextlib import contextmanager
 import pytest
 from steps import divide, same, speak
 
-from antfarm import Graph, RunFailed, approval, subgraph
+from antfarm import Graph, RunFailed, approval, subgraph, task
 
 pytestmark = pytest.mark.usefixtures("cluster")
 
@@ -54,12 +54,36 @@ def test_an_early_result_is_none_once_its_node_is_skipped_or_optional_and_failed
             assert run.result(handles, early=True) == expected
 
 
-def test_an_early_result_may_be_larger_than_a_response():
-    texts = [f"{number:060000}" for number in range(150)]
-    with Graph("large") as graph:
-        mapped = same.map(texts)
+def test_an_early_result_keeps_the_items_of_a_map_that_ends_between_two_requests(monkeypatch):
+    with Graph("races") as graph:
+        maps = [divide.options(optional=True).map_zip([1, 4], [0, 2]), same.options(if_=lambda it: it > 2).map([1, 2])]
     with held(graph) as run:
-        assert run.result(mapped, early=True) == texts
+        run.result(maps, early=True)
+        read, seen = run.client.result, set()
+
+        def still_running_at_first(graph, node):
+            if node not in seen:
+                seen.add(node)
+                return read(graph, "approval")
+            return read(graph, node)
+
+        monkeypatch.setattr(run.client, "result", still_running_at_first)
+        assert run.result(maps, early=True) == [[None, 2], [None, None]]
+
+
+@task
+def padded(number):
+    return f"{149 % (149 - number):060000}"
+
+
+def test_an_early_result_may_be_larger_than_a_response():
+    texts = [f"{149 % (149 - number):060000}" for number in range(149)]
+    with Graph("large") as graph:
+        whole = padded.map(range(149))
+        tolerated = padded.options(optional=True).map(range(150))
+        filtered = padded.options(if_=lambda number: number < 149).map(range(150))
+    with held(graph) as run:
+        assert run.result([whole, tolerated, filtered], early=True) == [texts, [*texts, None], [*texts, None]]
 
 
 def test_an_early_result_raises_the_failure_that_it_depends_on_at_once(tmp_path):

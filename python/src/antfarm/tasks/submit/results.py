@@ -106,18 +106,20 @@ class Results:
             raise GraphError(f"the result has a pickled {header['@type']!r:.100}, and loading pickles is turned off")
         return load_pickle(header, self.classes)
 
-    def fetch(self, node: str) -> Any:
+    def fetch(self, node: str, *, has_ended: bool = False) -> Any:
+        """`has_ended` means that the graph is known to allow whatever is missing. Otherwise the run's end shows that."""
         client, graph = self.run.client, self.run.id
         try:
             return client.result(graph, node)
         except ConflictError:
-            self.run.wait(progress=False)  # In a run that succeeded, the node was skipped or optional.
+            if not has_ended:
+                self.run.wait(progress=False)  # In a run that succeeded, the node was skipped or optional.
             return None
         except InvalidError:  # The list is too large for one response.
             counts = client.node(graph, node).get("instances")
             if not counts:
                 raise
-        if counts["succeeded"] < counts["total"]:
+        if not has_ended and counts["succeeded"] < counts["total"]:
             self.run.wait(progress=False)
         self.list_all()
         return [self.known.get(f"{node}[{index}]") for index in range(counts["total"])]

@@ -166,15 +166,16 @@ class Run:
             results.known[target] = self.client.result(self.id, target)
             return True
         except InvalidError:  # The list is too large for one response.
-            if self.client.node(self.id, target)["state"] == "succeeded":
-                return True
+            has_succeeded = self.client.node(self.id, target)["state"] == "succeeded"
         except ConflictError:
-            pass
-        if (cause := cause_of(self.client, self.id, target)) is None:
-            return False
-        if cause.failure:
-            raise self._failure(self.client.graph(self.id), cause.failure)
-        results.known[target] = None
+            has_succeeded = False
+        if not has_succeeded:
+            if (cause := cause_of(self.client, self.id, target)) is None:
+                return False
+            if cause.failure:
+                raise self._failure(self.client.graph(self.id), cause.failure)
+        # An array's last item may have ended after the first read. Its list then has None only for the missing items.
+        results.known[target] = results.fetch(target, has_ended=True)
         return True
 
     def _read(self, value: object, results: Results) -> Any:

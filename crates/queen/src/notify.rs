@@ -105,8 +105,7 @@ pub(crate) async fn run(shared: Shared) {
 
 /// What to append to an alarm's message, so that nobody mistakes a drill for an outage.
 pub(crate) fn drill_note(state: &State) -> &'static str {
-    let is_running = state.drill().is_some_and(|drill| drill.outcome.is_none());
-    if is_running { " (a drill is running, and may be the cause)" } else { "" }
+    if state.running_drill().is_some() { " (a drill is running, and may be the cause)" } else { "" }
 }
 
 /// Sends one message for each time that this queen raises `commit_stalled`.

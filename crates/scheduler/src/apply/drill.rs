@@ -23,7 +23,7 @@ impl Step<'_> {
     fn start_drill(&mut self, id: DrillId, plan: &Arc<str>, ttl: Span) -> Answer {
         match self.state.drill() {
             Some(latest) if latest.id == id => return self.renew_drill(id, ttl),
-            Some(latest) if latest.outcome.is_none() || self.state.has_canaries(latest.id) => {
+            Some(latest) if latest.is_running() || self.state.has_canaries(latest.id) => {
                 return Err(Refusal::DrillInProgress(latest.id));
             }
             Some(_) | None => {}
@@ -36,7 +36,7 @@ impl Step<'_> {
 
     fn renew_drill(&mut self, id: DrillId, ttl: Span) -> Answer {
         let expires_at = self.elapsed().plus(ttl);
-        let drill = self.state.core.drill.as_mut().filter(|drill| drill.id == id && drill.outcome.is_none());
+        let drill = self.state.core.drill.as_mut().filter(|drill| drill.id == id && drill.is_running());
         drill.ok_or(Refusal::DrillNotRunning(id))?.expires_at = expires_at;
         Ok(Reply::Done)
     }
@@ -47,7 +47,7 @@ impl Step<'_> {
         let drill = drill.ok_or(Refusal::DrillNotRunning(id))?;
         // Ignore an expiry if the drill was renewed after the leader proposed this command.
         let was_renewed = outcome == DrillOutcome::Expired && now < drill.expires_at;
-        if drill.outcome.is_none() && !was_renewed {
+        if drill.is_running() && !was_renewed {
             drill.outcome = Some(outcome);
             let plan = drill.plan.clone();
             if self.state.core.follows(Rule::DrillHistory) {

@@ -10,11 +10,11 @@ use crate::state::{Drill, DrillOutcome, GraphPhase};
 const MAX_GRAPHS: usize = 256;
 
 pub(super) fn clean_up(state: &State, in_flight: &InFlight, now: Now) -> Vec<Command> {
-    let Some(&Drill { id, expires_at, outcome, .. }) = state.drill() else { return Vec::new() };
-    if outcome.is_none() {
+    if let Some(&Drill { id, expires_at, .. }) = state.running_drill() {
         let expire = Command::Drill(DrillCommand::Finish { id, outcome: DrillOutcome::Expired, results: Vec::new() });
         return (expires_at <= now.elapsed).then_some(expire).into_iter().collect();
     }
+    let Some(&Drill { id, .. }) = state.drill() else { return Vec::new() };
     let graphs = state.canary_graphs(id).take(MAX_GRAPHS).filter_map(|record| {
         let graph = record.no;
         if !matches!(record.phase, GraphPhase::Stopped(_)) {

@@ -14,6 +14,11 @@ impl State {
         self.core.drill.as_ref()
     }
 
+    /// The drill that has started and not ended.
+    pub fn running_drill(&self) -> Option<&Drill> {
+        self.drill().filter(|drill| drill.is_running())
+    }
+
     /// The results of recent drills.
     #[doc(hidden)]
     pub fn drill_history(&self) -> &DrillHistory {

@@ -36,4 +36,8 @@ impl Drill {
     /// How long the id of a drill's removed graph stays reserved: long enough to deduplicate resent submissions, and
     /// short enough to keep the state small.
     pub const DEDUPE_WINDOW: Span = Span::from_secs(60);
+
+    pub(crate) const fn is_running(&self) -> bool {
+        self.outcome.is_none()
+    }
 }

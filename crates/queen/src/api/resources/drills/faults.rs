@@ -56,7 +56,7 @@ pub(crate) async fn inject(
     while api.shared.replica.read(|state| state.drill().is_none_or(|one| one.id != drill))
         && matches!(timeout_at(deadline, applied.changed()).await, Ok(Ok(())))
     {}
-    if !api.shared.replica.read(|state| state.drill().is_some_and(|one| one.id == drill && one.outcome.is_none())) {
+    if api.shared.replica.read(|state| state.running_drill().is_none_or(|one| one.id != drill)) {
         return Err(Refusal::DrillNotRunning(drill).into());
     }
     let current = api.shared.replica.status().term;

@@ -56,6 +56,12 @@ impl ClientError {
         matches!(self, Self::Refused(problem) if problem.problem_type() == kind)
     }
 
+    /// Whether no final response arrived in time, as during an election. A request that is safe to repeat may succeed
+    /// later.
+    pub const fn is_outage(&self) -> bool {
+        matches!(self, Self::NoLeader(_) | Self::OutcomeUnknown(_))
+    }
+
     /// The exit status that the `antfarm` command uses for this error.
     pub const fn exit_code(&self) -> u8 {
         match self {

@@ -172,7 +172,7 @@ where
     let began = Instant::now();
     loop {
         match read().await {
-            Err(ClientError::NoLeader(_) | ClientError::OutcomeUnknown(_)) if began.elapsed() < RETRY_TIMEOUT => {}
+            Err(error) if error.is_outage() && began.elapsed() < RETRY_TIMEOUT => {}
             done => return done,
         }
     }

@@ -106,6 +106,6 @@ async fn through_outage<T, F: Future<Output = Result<T, ClientError>>>(
 }
 
 fn is_temporary(error: &ClientError) -> bool {
-    matches!(error, ClientError::NoLeader(_) | ClientError::OutcomeUnknown(_))
+    error.is_outage()
         || [ProblemType::Overloaded, ProblemType::StoreUnavailable].into_iter().any(|kind| error.is_problem(kind))
 }

@@ -191,15 +191,19 @@ impl Client {
     }
 
     /// Like [`Client::show_cluster`]. If the responding queen knows no leader, as after losing its disk, prefers a queen
-    /// that knows one, and then a queen with data.
+    /// that knows one, and then a queen with data. The next request starts at that queen.
     pub async fn find_cluster(&self) -> Result<Cluster, ClientError> {
         let rank = |cluster: &Cluster| (cluster.leader.is_some(), !cluster.members.is_empty());
         let first = self.show_cluster().await?;
         if first.leader.is_some() || self.servers.len() == 1 {
             return Ok(first);
         }
-        let others = self.other_views(Operation::ShowCluster).await.into_iter();
-        Ok(others.fold(first, |best, other| if rank(&other) > rank(&best) { other } else { best }))
+        let all = self.statuses(self.timeout.min(OTHER_STATUS_TIMEOUT)).await.into_iter().enumerate();
+        let others = all.filter_map(|(server, cluster)| Some((server, cluster?)));
+        let better = |best: (usize, Cluster), other: (_, _)| if rank(&other.1) > rank(&best.1) { other } else { best };
+        let (server, best) = others.fold((self.preferred(), first), better);
+        self.prefer(server);
+        Ok(best)
     }
 
     /// Raises the feature level to the highest that the members support. This rules out a rollback.
@@ -221,18 +225,13 @@ impl Client {
 
     /// Requests the cluster status from every queen, in the order of [`Client::servers`]. A failed request is `None`.
     pub async fn show_cluster_of_each(&self) -> Vec<Option<Cluster>> {
-        self.read_from_each(Operation::ShowCluster, self.timeout).await
+        self.statuses(self.timeout).await
     }
 
-    /// The responses of all queens that answer quickly, for a read that the first queen could not answer well.
-    pub(crate) async fn other_views<T: DeserializeOwned>(&self, operation: Operation) -> Vec<T> {
-        self.read_from_each(operation, self.timeout.min(OTHER_STATUS_TIMEOUT)).await.into_iter().flatten().collect()
-    }
-
-    async fn read_from_each<T: DeserializeOwned>(&self, operation: Operation, within: Duration) -> Vec<Option<T>> {
+    async fn statuses(&self, within: Duration) -> Vec<Option<Cluster>> {
+        let ask = Ask::read(Operation::ShowCluster.path());
         let requests = self.servers.iter().map(async |server| {
-            let answer =
-                timeout(within, self.transport.ask(server, &Ask::read(operation.path()), Copies::Harmless)).await;
+            let answer = timeout(within, self.transport.ask(server, &ask, Copies::Harmless)).await;
             answer.ok()?.ok()?.json().ok()
         });
         futures_util::future::join_all(requests).await
@@ -304,6 +303,20 @@ pub(crate) fn encode(body: &impl Serialize) -> Vec<u8> {
 mod tests {
     use crate::scripted::{MockQueens, MockResponse};
     use crate::transport::Ask;
+    use crate::views::Cluster;
+
+    #[tokio::test(start_paused = true)]
+    async fn reads_after_the_status_go_to_the_queen_that_knows_the_leader() {
+        let status = |leader| {
+            let cluster = crate::view!(Cluster { leader });
+            MockResponse::new(200, "", &serde_json::json!(cluster).to_string())
+        };
+        let mock = MockQueens::default().respond("a:1", status(None)).respond("a:1", status(None));
+        let mock = mock.respond("a:1", status(None)).respond("b:1", status(Some(2))).respond("b:1", status(Some(2)));
+        let client = mock.client();
+        assert_eq!(client.find_cluster().await.expect("both respond").leader, Some(2));
+        assert_eq!(client.show_cluster().await.expect("both respond").leader, Some(2));
+    }
 
     #[tokio::test(start_paused = true)]
     async fn the_client_contacts_the_leader_directly_once_a_response_names_it() {

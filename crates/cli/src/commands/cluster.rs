@@ -184,7 +184,7 @@ impl Status {
             goal = goal.or(end_of_leaders_log(&cluster));
         }
         // The status is still worth showing if its queen has stopped responding since.
-        let health = client.find_health(cluster.leader).await.ok().flatten();
+        let health = client.cluster_health().await.ok().flatten();
         let history =
             if cluster.leader.is_some() && !console.json() { client.cluster_history().await.ok() } else { None };
         let leaders = history.flatten().map(|it| it.leaders).unwrap_or_default();

@@ -99,7 +99,8 @@ impl Receiver {
         self.events.as_ref().map_or(self.heartbeat.is_none(), is_listed)
     }
 
-    /// `ids` restricts only the events about a graph or a schedule.
+    /// `ids` restricts only the events about a graph or a schedule. The event that stands for many waiting nodes names
+    /// neither, and goes to every receiver, because some of those nodes may be the receiver's.
     pub(crate) fn wants(&self, notice: &Notice) -> bool {
         let mut ids = notice.graph.iter().chain(&notice.schedule).peekable();
         let is_free = self.ids.is_empty() || ids.peek().is_none();
@@ -262,8 +263,8 @@ mod tests {
 
     #[test]
     fn patterns_select_events_and_the_ids_of_graphs_or_their_schedules() {
-        let tables =
-            "url = 'http://a.test'\nformat = 'slack'\nevents = ['graph.*', 'alarm.raised']\nids = ['etl', 'a*-*z']";
+        let tables = "url = 'http://a.test'\nformat = 'slack'\nids = ['etl', 'a*-*z']\n\
+                      events = ['graph.*', 'alarm.raised', '*.waiting']";
         let receiver = parse(tables).expect("it is valid").notify.remove(0);
         let wants = |kind, graph: &str, schedule: &str| {
             let (graph, schedule) = (Name::new(graph).ok(), Name::new(schedule).ok());
@@ -272,5 +273,6 @@ mod tests {
         assert!(wants(NoticeKind::GraphFailed, "etl-2027", "etl") && wants(NoticeKind::GraphFailed, "ab-z", ""));
         assert!(!wants(NoticeKind::GraphFailed, "etl-2027", "") && !wants(NoticeKind::GraphFailed, "az", ""));
         assert!(wants(NoticeKind::AlarmRaised, "", "") && !wants(NoticeKind::ScheduleLate, "", "etl"));
+        assert!(wants(NoticeKind::ApprovalWaiting, "", "") && !wants(NoticeKind::ApprovalWaiting, "other", ""));
     }
 }

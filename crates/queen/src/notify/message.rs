@@ -168,6 +168,13 @@ mod tests {
     }
 
     #[test]
+    fn the_notice_for_many_waiting_nodes_names_no_graph() {
+        let text = |kind| describe(&Notice::new(kind, WallTime(0), "see the list"));
+        assert_eq!(text(NoticeKind::ApprovalWaiting), "More nodes wait for an approval: see the list");
+        assert_eq!(text(NoticeKind::DecisionWaiting), "More nodes need a decision: see the list");
+    }
+
+    #[test]
     fn a_programs_text_pings_nobody_and_links_nowhere() {
         let message = Message::of_notice("id".into(), &failure("<!channel> <@U1> @here [pay](http://x) \u{1b}[31m"));
         let body = body(&message, Format::Slack);

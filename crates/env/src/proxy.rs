@@ -1,6 +1,7 @@
 //! Opens connections through an HTTP proxy.
 
 use std::io;
+use std::net::Ipv6Addr;
 
 use futures_util::future::BoxFuture;
 use http::Uri;
@@ -24,6 +25,13 @@ pub fn is_transient_status(status: &str) -> bool {
     matches!(status.get(..3), Some("408" | "429" | "500" | "502" | "503" | "504"))
 }
 
+/// Whether a URL's host is a name or an IP address. `Uri` also accepts commas, quotes and other punctuation.
+pub fn is_valid_host(host: &str) -> bool {
+    let is_name = host.starts_with(|c: char| c.is_ascii_alphanumeric())
+        && host.chars().all(|c| c.is_ascii_alphanumeric() || matches!(c, '.' | '-' | '_'));
+    is_name || host.trim_matches(['[', ']']).parse::<Ipv6Addr>().is_ok()
+}
+
 impl HttpProxy {
     /// The `host:port` of a proxy's URL.
     ///
@@ -32,7 +40,7 @@ impl HttpProxy {
     pub fn address_of(url: &str) -> Result<String, &'static str> {
         let address = || {
             let uri: Uri = url.parse().ok()?;
-            let (authority, host) = (uri.authority()?, uri.host().filter(|host| !host.is_empty())?);
+            let (authority, host) = (uri.authority()?, uri.host().filter(|host| is_valid_host(host))?);
             let port = if authority.as_str() == host { 80 } else { authority.port_u16()? };
             let is_bare = uri.scheme_str() == Some("http") && uri.path() == "/" && !url.contains(['@', '?', '#']);
             is_bare.then(|| format!("{host}:{port}"))
@@ -76,9 +84,9 @@ mod tests {
         for (url, address) in [("http://p.test", "p.test:80"), ("http://[::1]:3128/", "[::1]:3128")] {
             assert_eq!(HttpProxy::address_of(url).as_deref(), Ok(address));
         }
-        for url in
-            ["p:80", "https://p", "http://me:hush@p:80", "http://p:99999", "http://p/x", "http://p?", "http://:1"]
-        {
+        let bad_hosts = ["http://:1", "http://a,b:1", "http://$PROXY", "http://[p]:1"];
+        let others = ["p:80", "https://p", "http://me:hush@p:80", "http://p:99999", "http://p/x", "http://p?"];
+        for url in bad_hosts.into_iter().chain(others) {
             assert!(HttpProxy::address_of(url).is_err(), "{url}");
         }
     }

@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use antfarm_env::proxy::HttpProxy;
+use antfarm_env::proxy::{HttpProxy, is_valid_host};
 use serde::{Deserialize, Serialize};
 
 use crate::backend::s3::credentials::variables_in_use;
@@ -183,10 +183,9 @@ pub(crate) fn endpoint_host(endpoint: &str) -> Option<String> {
     let uri: http::Uri = endpoint.parse().ok()?;
     let (authority, host) = (uri.authority()?, uri.host()?);
     let has_valid_port = authority.as_str() == host || authority.port_u16().is_some();
-    let is_ipv6 = host.trim_matches(['[', ']']).parse::<std::net::Ipv6Addr>().is_ok();
     let is_valid = matches!(uri.scheme_str()?, "http" | "https")
         && !endpoint.contains(['@', '?', '#'])
         && has_valid_port
-        && (is_ipv6 || is_name(host));
+        && is_valid_host(host);
     is_valid.then(|| host.to_ascii_lowercase())
 }

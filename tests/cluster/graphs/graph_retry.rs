@@ -42,6 +42,9 @@ fn retrying_a_failed_graph_after_a_failover_does_not_repeat_its_irrevocable_node
     let _ = cluster.antfarm(&["graph", "retry", "g", "--from", "mail", "--repeat-irrevocable", "--wait"]).exits(1);
     let again = result("mail");
     assert!(again[1] == mail[1] && again[2].as_u64() > mail[2].as_u64(), "{mail} then {again}");
+    cluster.submit(&json!({"id": "asks", "nodes": {"go": {"approval": {"prompt": "Go?"}}}}));
+    let early = cluster.antfarm(&["graph", "retry", "asks"]).exits(4);
+    assert!(early.stderr.contains("stop it first with `antfarm graph cancel`"), "{}", early.stderr);
     leader.start();
     cluster.agrees();
 }

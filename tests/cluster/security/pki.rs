@@ -23,6 +23,7 @@ fn cluster_init_writes_valid_host_configurations_and_keeps_secret_files_private(
     let scratch = Scratch::new();
     let init = antfarm(&scratch, "cluster init --queen q1.example 10.0.0.2 fd00::3 --forager q1.example f --out it's")
         .exits(0);
+    assert!(!init.stderr.contains("data_dir"), "{}", init.stderr);
     for file in ["queen q1.example", "queen 10.0.0.2", "queen fd00::3", "forager q1.example", "forager f"] {
         let (role, host) = file.split_once(' ').expect("two words");
         assert_eq!(antfarm(&scratch, &format!("config check {role} it's/{host}/{role}.toml")).exits(0).stderr, "");
@@ -40,6 +41,7 @@ fn cluster_init_writes_valid_host_configurations_and_keeps_secret_files_private(
     assert!(token.len() > 64 && ![printed, init.stdout, init.stderr].concat().contains(token));
 
     assert_reports(&scratch, "cluster init --queen a --out it's", 2, "is not empty");
+    assert_reports(&scratch, "cluster init --queen 127.0.0.1 127.0.0.2 --out local", 0, "give each its own `data_dir`");
     assert_reports(&scratch, "cluster init --queen a A --out new", 2, "twice");
     assert_reports(&scratch, "cluster init --queen a:7101 --out new", 2, "without a scheme or port");
     assert_reports(&scratch, "config check queen it's/10.0.0.2/queen.toml --set auth={}", 2, "auth.enabled is not set");

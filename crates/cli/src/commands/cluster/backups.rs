@@ -48,24 +48,23 @@ impl Backups {
 }
 
 fn print(list: &views::Backups, console: &Console) -> anyhow::Result<Exit> {
-    console.result(list, || {
-        let schedule = match list.every_ms {
-            Some(every) => format!("every {}, keeping {}", Span(every), list.keep),
-            None => "off; set backup.every on all queens".to_owned(),
-        };
-        let mut fields = vec![("automatic", schedule), ("store", or_dash(list.url.as_ref()))];
-        fields.extend(list.cluster_uid.clone().map(|uid| ("this cluster", uid)));
-        fields.extend(list.error.clone().map(|error| ("latest error", error)));
-        let backups = if list.backups.is_empty() { "no backups\n".to_owned() } else { render(&list.backups) };
-        let is_inherited = list.cluster_uid.is_some() && !list.backups.is_empty() && list.newest().is_none();
-        let note = if is_inherited {
-            "\nthis cluster has no backup yet; these are of earlier or other clusters\n"
-        } else {
-            ""
-        };
-        format!("{}\n{backups}{note}", table::fields(&fields))
-    })?;
+    console.result(list, || describe(list))?;
     Ok(Exit::Done)
+}
+
+fn describe(list: &views::Backups) -> String {
+    let schedule = match list.every_ms {
+        Some(every) => format!("every {}, keeping {}", Span(every), list.keep),
+        None => "off; set backup.every on all queens".to_owned(),
+    };
+    let mut fields = vec![("automatic", schedule), ("store", or_dash(list.url.as_ref()))];
+    fields.extend(list.cluster_uid.clone().map(|uid| ("this cluster", uid)));
+    fields.extend(list.error.clone().map(|error| ("latest error", error)));
+    let backups = if list.backups.is_empty() { "no backups\n".to_owned() } else { render(&list.backups) };
+    let is_inherited = list.cluster_uid.is_some() && !list.backups.is_empty() && list.newest().is_none();
+    let note =
+        if is_inherited { "\nthis cluster has no backup yet; these are of earlier or other clusters\n" } else { "" };
+    format!("{}\n{backups}{note}", table::fields(&fields))
 }
 
 pub(super) fn render(backups: &[Backup]) -> String {
@@ -84,4 +83,18 @@ pub(super) fn render(backups: &[Backup]) -> String {
     }
     let note = "\n(empty?): no forager joined this cluster, so its queens probably started without their data\n";
     table.render() + if backups.iter().any(|backup| backup.looks_accidental(backups)) { note } else { "" }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_restored_cluster_says_that_the_listed_backups_are_not_its_own() {
+        let backups = vec![view!(Backup { cluster_uid: "old".to_owned() })];
+        let of =
+            |uid: &str| describe(&view!(views::Backups { cluster_uid: Some(uid.into()), backups: backups.clone() }));
+        assert!(of("new").contains("this cluster has no backup yet"), "{}", of("new"));
+        assert!(!of("old").contains("no backup yet"), "{}", of("old"));
+    }
 }

@@ -25,7 +25,10 @@ const VALID_REASONS: [&str; 8] = [
 pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
     for record in &evidence.records {
         let What::Waits { graph, node, reason, ready_foragers: 0 } = &record.what else { continue };
-        if !VALID_REASONS.contains(&reason.as_str()) {
+        // A graph with files also waits until the leader and a forager have reached the store, which may be slow.
+        let has_files = evidence.workflows.get(graph).is_some_and(|it| it.document(1).spec.bundle.is_some());
+        let is_valid = VALID_REASONS.contains(&reason.as_str()) || (has_files && reason == "no_forager_with_store");
+        if !is_valid {
             let what = format!("{graph}/{node} waits for a forager, but the reported reason is {reason:?}");
             return Err(Violation::new(PROPERTY, what));
         }
@@ -35,8 +38,10 @@ pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
 
 #[cfg(test)]
 mod tests {
+    use serde_json::json;
+
     use crate::checkers::sample::{assert_violates, sample_with};
-    use crate::history::{Goal, What};
+    use crate::history::{Goal, What, WorkflowEvent};
 
     #[test]
     fn reporting_a_node_as_about_to_be_assigned_when_no_forager_is_ready_violates_l3() {
@@ -47,6 +52,22 @@ mod tests {
                 sample.add("poll-1", What::Waits { graph, node, reason, ready_foragers: 0 });
             }),
         );
+    }
+
+    #[test]
+    fn only_a_graph_with_files_may_wait_for_the_store() {
+        let is_accepted = |bundle: Option<usize>| {
+            let spec =
+                json!({"id": "w", "fail_graph": false, "on_deadline": "continue", "bundle": bundle, "steps": []});
+            let event = WorkflowEvent::Submitting(serde_json::from_value(spec).expect("it is a workflow"));
+            let (graph, node, reason) = ("w".into(), "list".into(), "no_forager_with_store".into());
+            let evidence = sample_with(|sample| {
+                sample.add("operator-1", What::Workflow { graph: "w".into(), event });
+                sample.add("poll-1", What::Waits { graph, node, reason, ready_foragers: 0 });
+            });
+            super::check(&evidence).is_ok()
+        };
+        assert_eq!([Some(1), None].map(is_accepted), [true, false]);
     }
 
     #[test]

@@ -2,7 +2,7 @@
 # For foragers that run Python tasks, add --target python. PYTHON is the version of Python in that image.
 ARG PYTHON=3.13
 
-FROM rust:1.95-bookworm AS build
+FROM rust:1.100-bookworm AS build
 WORKDIR /src
 COPY . .
 RUN deploy/package.sh --out /packages tar && tar --extract --file /packages/*.tar.gz --directory /packages

@@ -27,7 +27,7 @@ jobs:
     timeout-minutes: 60
     # .ci/run needs root and Debian's packages; Ubuntu ships Chromium only as a snap.
     container:
-      image: rust:1.95-bookworm
+      image: rust:1.100-bookworm
       # The tests create namespaces, cgroups and FUSE mounts, leave orphans to reap, and keep their files in /dev/shm.
       options: --privileged --init --tmpfs /dev/shm:rw,exec,size=12g
     steps:
@@ -36,7 +36,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-node@v5
         with:
-          node-version: 22
+          node-version: 26
       - uses: mamba-org/setup-micromamba@v2 # .ci/run installs SeaweedFS with it
         with:
           init-shell: none

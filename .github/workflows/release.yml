@@ -17,7 +17,7 @@ jobs:
         runner: [ubuntu-24.04, ubuntu-24.04-arm]
     runs-on: ${{ matrix.runner }}
     timeout-minutes: 180
-    container: rust:1.95-bookworm # the packages need this image's glibc or a later one
+    container: rust:1.100-bookworm # the packages need this image's glibc or a later one
     env:
       DEBFULLNAME: ${{ vars.DEBFULLNAME }}
       DEBEMAIL: ${{ vars.DEBEMAIL }}

@@ -11,9 +11,9 @@ use std::time::{Duration, SystemTime};
 use anyhow::Context;
 use bytes::Bytes;
 use fuser::{
-    BackgroundSession, BsdFileFlags, Errno, FileAttr, FileHandle, FileType, Filesystem, FopenFlags, Generation,
-    INodeNo, LockOwner, MountOption, OpenFlags, RenameFlags, ReplyAttr, ReplyCreate, ReplyData, ReplyDirectory,
-    ReplyEmpty, ReplyEntry, ReplyStatfs, ReplyWrite, Request, TimeOrNow, WriteFlags,
+    BackgroundSession, Errno, FallocateFlags, FileAttr, FileHandle, FileType, Filesystem, FopenFlags, Generation,
+    INodeNo, LockOwner, Mode, MountOption, OpenFlags, Owner, RenameFlags, ReplyAttr, ReplyCreate, ReplyData,
+    ReplyDirectory, ReplyEmpty, ReplyEntry, ReplyStatfs, ReplyWrite, Request, SecurityContext, SetAttr, WriteFlags,
 };
 use tempfile::TempDir;
 
@@ -216,13 +216,8 @@ impl Filesystem for Mounted {
         }
     }
 
-    #[rustfmt::skip]
-    fn setattr(
-        &self, _: &Request, inode: INodeNo, _: Option<u32>, _: Option<u32>, _: Option<u32>, size: Option<u64>,
-        _: Option<TimeOrNow>, _: Option<TimeOrNow>, _: Option<SystemTime>, _: Option<FileHandle>,
-        _: Option<SystemTime>, _: Option<SystemTime>, _: Option<SystemTime>, _: Option<BsdFileFlags>, reply: ReplyAttr,
-    ) {
-        if let (Some(file), Some(length)) = (file_of(inode), size) {
+    fn setattr(&self, _: &Request, inode: INodeNo, changes: SetAttr, _: Option<FileHandle>, _: bool, reply: ReplyAttr) {
+        if let (Some(file), Some(length)) = (file_of(inode), changes.size) {
             self.recorded().perform(Operation::SetLength { file, length });
         }
         match self.attributes(inode) {
@@ -231,7 +226,11 @@ impl Filesystem for Mounted {
         }
     }
 
-    fn mkdir(&self, _: &Request, parent: INodeNo, name: &OsStr, _: u32, _: u32, reply: ReplyEntry) {
+    #[rustfmt::skip]
+    fn mkdir(
+        &self, _: &Request, parent: INodeNo, name: &OsStr, _: Mode, _: Mode, _: Owner, _: &[SecurityContext<'_>],
+        reply: ReplyEntry,
+    ) {
         let made = self.inside(parent, name).map(|path| {
             self.recorded().perform(Operation::CreateFolder { path: path.clone() });
             folder_attributes(self.folder_inode(&path))
@@ -247,7 +246,7 @@ impl Filesystem for Mounted {
     #[rustfmt::skip]
     fn rename(
         &self, _: &Request, parent: INodeNo, name: &OsStr, new_parent: INodeNo, new_name: &OsStr, _: RenameFlags,
-        reply: ReplyEmpty,
+        _: Option<Owner>, reply: ReplyEmpty,
     ) {
         let paths = self.inside(parent, name).and_then(|from| Ok((from, self.inside(new_parent, new_name)?)));
         let renamed = paths.and_then(|(from, to)| {
@@ -263,7 +262,8 @@ impl Filesystem for Mounted {
 
     #[rustfmt::skip]
     fn create(
-        &self, _: &Request, parent: INodeNo, name: &OsStr, _: u32, _: u32, _: i32, reply: ReplyCreate,
+        &self, _: &Request, parent: INodeNo, name: &OsStr, _: Mode, _: Mode, _: OpenFlags, _: bool, _: Owner,
+        _: &[SecurityContext<'_>], reply: ReplyCreate,
     ) {
         match self.create_file(parent, name) {
             Ok(attributes) => {
@@ -299,9 +299,10 @@ impl Filesystem for Mounted {
 
     #[rustfmt::skip]
     fn fallocate(
-        &self, _: &Request, inode: INodeNo, _: FileHandle, offset: u64, length: u64, mode: i32, reply: ReplyEmpty,
+        &self, _: &Request, inode: INodeNo, _: FileHandle, offset: u64, length: u64, mode: FallocateFlags,
+        reply: ReplyEmpty,
     ) {
-        let Some(file) = file_of(inode).filter(|_| mode == 0) else { return reply.error(Errno::EOPNOTSUPP) };
+        let Some(file) = file_of(inode).filter(|_| mode.is_empty()) else { return reply.error(Errno::EOPNOTSUPP) };
         match self.growth(file, offset + length) {
             0 => reply.ok(),
             growth => answer_empty(reply, self.attempt(Operation::SetLength { file, length: offset + length }, growth)),

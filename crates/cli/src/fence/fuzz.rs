@@ -2,6 +2,7 @@
 
 use antfarm_fuzzing::Target;
 use antfarm_model::Fence;
+use data_encoding::HEXLOWER;
 use sha2::{Digest, Sha256};
 
 use super::Key;
@@ -11,7 +12,7 @@ use super::record::{decode, encode};
 fn repair_checksum(bytes: &mut Vec<u8>) {
     let end = bytes.windows(7).rposition(|window| window == b"sha256 ").unwrap_or(bytes.len());
     bytes.truncate(end);
-    let line = format!("sha256 {:x}\n", Sha256::digest(&*bytes));
+    let line = format!("sha256 {}\n", HEXLOWER.encode(&Sha256::digest(&*bytes)));
     bytes.extend_from_slice(line.as_bytes());
 }
 

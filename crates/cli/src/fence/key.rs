@@ -2,6 +2,7 @@
 
 use std::fmt::{self, Write as _};
 
+use data_encoding::HEXLOWER;
 use sha2::{Digest, Sha256};
 
 /// The key of a fence.
@@ -29,7 +30,7 @@ impl Key {
     /// The stem of the key's file names. It is a digest, because a key may be longer than a file name, differ from
     /// another only in case, or contain `/` and `..`.
     pub(super) fn file_stem(&self) -> String {
-        format!("{:x}", Sha256::digest(&self.0))
+        HEXLOWER.encode(&Sha256::digest(&self.0))
     }
 }
 

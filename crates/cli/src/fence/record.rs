@@ -1,6 +1,7 @@
 //! The record file of a key: four lines of text, the last of which is a checksum of the others.
 
 use antfarm_model::Fence;
+use data_encoding::HEXLOWER;
 use sha2::{Digest, Sha256};
 
 use crate::fence::Key;
@@ -14,8 +15,8 @@ pub(super) const MAX_BYTES: usize = 3 * Key::MAX_BYTES + 256;
 /// The record of a key whose highest fence is `fence`.
 pub(super) fn encode(key: &Key, fence: Fence) -> String {
     let checksummed = format!("{HEAD}\nkey {key}\nfence {fence}\n");
-    let digest = Sha256::digest(&checksummed);
-    format!("{checksummed}sha256 {digest:x}\n")
+    let digest = HEXLOWER.encode(&Sha256::digest(&checksummed));
+    format!("{checksummed}sha256 {digest}\n")
 }
 
 /// Returns the fence in a record of `key`, or the reason why the record is invalid.

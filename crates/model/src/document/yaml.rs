@@ -59,8 +59,8 @@ fn read_with(text: &str, bounds: Bounds, options: Options) -> Result<Parsed<'_>,
     };
     let mut found: Option<Tree<'_>> = None;
     loop {
-        let (event, document) = reader.next_skipping(&[Event::StreamStart, Event::DocumentEnd])?;
-        let Event::DocumentStart(_, version) = event else {
+        let (event, document) = reader.next_document()?;
+        let Event::DocumentStart { version, .. } = event else {
             let empty = || ParseError::Syntax(bounds::at(start(&document), "the document is empty".to_owned()));
             return Ok(Parsed {
                 tree: found.ok_or_else(empty)?,
@@ -73,7 +73,8 @@ fn read_with(text: &str, bounds: Bounds, options: Options) -> Result<Parsed<'_>,
         let (event, span) = reader.next()?;
         if found.as_ref().is_none_or(|tree| tree.value == Value::Null) {
             found = Some(reader.node(event, &span, &Path::Root, 0)?);
-        } else if !matches!(&event, Event::Scalar(text, ScalarStyle::Plain, ..) if yaml_scalar::is_null(text)) {
+        } else if !matches!(&event, Event::Scalar { value, style, .. } if style.is_plain() && yaml_scalar::is_null(value))
+        {
             let message = "a second YAML document begins here; only one is accepted";
             return Err(ParseError::Syntax(bounds::at(start(&document), message.to_owned())));
         }
@@ -112,17 +113,17 @@ impl<'a> Reader<'a> {
         let anchor = event.anchor_id().filter(|id| *id > 0 && !event.is_alias());
         let tag = self.tag(&event, path, position);
         let value = match event {
-            Event::Scalar(text, style, ..) => {
+            Event::Scalar { value: text, style, .. } => {
                 let shown = text.clone();
                 self.scalar(text, style, tag).unwrap_or_else(|why| {
                     self.refuse(path, position, || format!("{}: {why}", quote(&shown)));
                     Value::Null
                 })
             }
-            Event::SequenceStart(..) => self.list(path, depth)?,
-            Event::MappingStart(..) => self.map(path, depth)?,
-            Event::Alias(id) => self.alias(id, path, depth, position)?,
-            Event::UnresolvedAlias(name) => {
+            Event::SequenceStart { .. } => self.list(path, depth)?,
+            Event::MappingStart { .. } => self.map(path, depth)?,
+            Event::Alias { anchor_id, .. } => self.alias(anchor_id, path, depth, position)?,
+            Event::UnresolvedAlias { name, .. } => {
                 self.refuse(path, position, || {
                     format!("no anchor named {} is defined above; quote a string that starts with *", quote(&name))
                 });
@@ -142,7 +143,7 @@ impl<'a> Reader<'a> {
     fn scalar(&self, text: Cow<'a, str>, style: ScalarStyle, tag: Option<&str>) -> Result<Value<'a>, &'static str> {
         match tag {
             Some(tag) => yaml_scalar::resolve_tagged(text, tag),
-            None if style != ScalarStyle::Plain => Ok(Value::String(text)),
+            None if !style.is_plain() => Ok(Value::String(text)),
             None if self.is_1_1 && yaml_scalar::differs_in_1_1(&text) => {
                 Err("YAML 1.1 and 1.2 read this differently; quote it, or write true, false or a plain number")
             }
@@ -165,14 +166,14 @@ impl<'a> Reader<'a> {
     /// The name of the event's tag, if it has one that is supported for its kind of value.
     fn tag(&mut self, event: &Event<'a>, path: &Path<'_>, position: Position) -> Option<&'static str> {
         let tag = event.tag()?;
-        let supported: &[&'static str] = if matches!(event, Event::Scalar(..)) {
+        let supported: &[&'static str] = if matches!(event, Event::Scalar { .. }) {
             &["str", "int", "float", "bool", "null", "timestamp", "merge"]
-        } else if matches!(event, Event::SequenceStart(..)) {
+        } else if matches!(event, Event::SequenceStart { .. }) {
             &["seq"]
         } else {
             &["map"]
         };
-        if tag.original() == "!" && matches!(event, Event::Scalar(..)) {
+        if tag.original() == "!" && matches!(event, Event::Scalar { .. }) {
             self.tags.0.insert(position);
         }
         let name = tag.suffix_in_namespace(TAG_NAMESPACE);
@@ -193,7 +194,7 @@ impl<'a> Reader<'a> {
         let mut items = Vec::new();
         loop {
             let (event, span) = self.next()?;
-            if event == Event::SequenceEnd {
+            if matches!(event, Event::SequenceEnd { .. }) {
                 return Ok(Value::List(items));
             }
             items.push(self.node(event, &span, &Path::Index(path, items.len()), depth + 1)?);
@@ -205,11 +206,11 @@ impl<'a> Reader<'a> {
         let mut merge = None;
         loop {
             let (event, span) = self.next()?;
-            if event == Event::MappingEnd {
+            if matches!(event, Event::MappingEnd { .. }) {
                 break;
             }
             let position = start(&span);
-            let is_plain = matches!(event, Event::Scalar(_, ScalarStyle::Plain, _, None));
+            let is_plain = matches!(event, Event::Scalar { style: ScalarStyle::Plain { .. }, tag: None, .. });
             let is_merge = event.scalar().is_some_and(|(text, _)| text == "<<")
                 && event
                     .tag()
@@ -249,8 +250,8 @@ impl<'a> Reader<'a> {
         depth: usize,
     ) -> Result<Cow<'a, str>, ParseError> {
         let position = start(span);
-        if let Event::Scalar(text, style, 0, None) = &event {
-            let is_plain = *style == ScalarStyle::Plain;
+        if let Event::Scalar { value: text, style, anchor_id: 0, tag: None, .. } = &event {
+            let is_plain = style.is_plain();
             if is_plain && !matches!(yaml_scalar::resolve(Cow::Borrowed(&**text)), Ok(Value::String(_))) {
                 self.refuse(path, position, || format!("a key must be a string; put it in quotes: {}", quote(text)));
             }
@@ -277,14 +278,15 @@ impl<'a> Reader<'a> {
         match self.parser.next_event() {
             Some(Ok((event, span))) => Ok((event, span)),
             Some(Err(error)) => Err(scan_error(&error)),
-            None => Ok((Event::StreamEnd, Span::default())),
+            None => Ok((Event::stream_end(), Span::default())),
         }
     }
 
-    fn next_skipping(&mut self, passed: &[Event<'a>]) -> Result<(Event<'a>, Span), ParseError> {
+    /// The start of the next document, or the end of the text.
+    fn next_document(&mut self) -> Result<(Event<'a>, Span), ParseError> {
         loop {
             let (event, span) = self.next()?;
-            if !passed.contains(&event) {
+            if !matches!(event, Event::StreamStart { .. } | Event::DocumentEnd { .. }) {
                 return Ok((event, span));
             }
         }

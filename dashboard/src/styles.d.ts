@@ -1,0 +1,2 @@
+// esbuild bundles the imported style sheets, which export nothing.
+declare module "*.css" {}

@@ -125,7 +125,7 @@ mod tests {
 
     fn assert_violates(rules: Rules, property: &str) {
         let violation = (0..BUDGET).find_map(|seed| run_with(seed, rules).err());
-        let text = violation.map(|violation| violation.to_string()).unwrap_or_default();
+        let text = violation.map_or_default(|violation| violation.to_string());
         assert!(text.starts_with(property), "without one rule of {rules:?}: {text:?}");
     }
 

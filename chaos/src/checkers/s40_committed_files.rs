@@ -35,7 +35,7 @@ fn check_inputs(run: &Run<'_>, step: &Step) -> anyhow::Result<()> {
         let producers = step.after.iter().filter(|id| run.spec.step(id).is_some_and(Step::has_outputs));
         for producer in producers.chain(&step.flow.import).flat_map(|node| run.end.instances_of(node)) {
             let name = producer.node.rsplit('.').next().unwrap_or_default();
-            let place = producer.index.map(|index| format!("{name}/{index}/")).unwrap_or_default();
+            let place = producer.index.map_or_default(|index| format!("{name}/{index}/"));
             let placed = committed(&run.spec.id, run.end, producer).into_iter();
             files.extend(placed.map(|(path, text)| (format!("{place}{path}"), text)));
         }
@@ -69,5 +69,5 @@ fn committed(graph: &str, end: &RunEnd, instance: &InstanceEnd) -> FileSet {
     let inner = name_in(&instance.id, RESULT_NODE);
     let node = end.instances_of(&inner).next().unwrap_or(instance);
     let fence = end.results.get(&instance.id).and_then(|result| result["fence"].as_u64());
-    fence.map(|fence| outputs((graph, &node.node, node.index.unwrap_or(0)), fence)).unwrap_or_default()
+    fence.map_or_default(|fence| outputs((graph, &node.node, node.index.unwrap_or(0)), fence))
 }

@@ -129,7 +129,8 @@ fn places(length: usize, random: &mut Random) -> Vec<usize> {
 fn content_places(file: &[u8], known: &[&Vec<u8>]) -> Vec<bool> {
     const PIECE: usize = 16;
     const SHORTEST: usize = 4;
-    let pieces: BTreeSet<&[u8]> = known.iter().flat_map(|given| given.chunks_exact(PIECE)).collect();
+    let pieces: BTreeSet<&[u8]> =
+        known.iter().flat_map(|given| given.as_chunks::<PIECE>().0).map(|piece| &piece[..]).collect();
     let short: Vec<_> = known.iter().filter(|given| (SHORTEST..PIECE).contains(&given.len())).collect();
     let mut is_content = vec![false; file.len()];
     for place in 0..file.len() {

@@ -109,7 +109,7 @@ impl Examiner<'_> {
         let files = self.enumeration.files(state);
         let last =
             crash_point.operations.checked_sub(1).and_then(|last| self.recorded_run.recording.operations.get(last));
-        let last = last.map(ToString::to_string).unwrap_or_default();
+        let last = last.map_or_default(ToString::to_string);
         let place = || {
             format!(
                 "after {} operations ({last}), {}: {}",

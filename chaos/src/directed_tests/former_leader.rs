@@ -146,7 +146,6 @@ async fn send(session: &mut WebSocketStream<Stream>, messages: Vec<QueenMessage>
 /// Accepts the next session that the forager opens.
 async fn session(connections: &mut mpsc::UnboundedReceiver<Stream>) -> WebSocketStream<Stream> {
     let stream = connections.recv().await.expect("the forager has the network");
-    #[expect(clippy::result_large_err, reason = "the library wants it so")]
     let subprotocol = |_: &Request, mut response: Response| {
         let chosen = HeaderValue::from_static(Codec::Binary.subprotocol());
         response.headers_mut().insert("Sec-WebSocket-Protocol", chosen);

@@ -57,7 +57,7 @@ impl Evidence {
     pub(crate) fn request(&self, graph: &str, node: &str) -> Resources {
         let plain = self.graphs.get(graph).and_then(|graph| graph.node(node)).map(|node| &node.resources);
         let own = plain.or_else(|| self.step(graph, node).map(|step| &step.flow.resources));
-        own.zip(self.tool(graph, node)).map(|(own, tool)| own.or(&default_request(tool.name()))).unwrap_or_default()
+        own.zip(self.tool(graph, node)).map_or_default(|(own, tool)| own.or(&default_request(tool.name())))
     }
 
     /// What the requests of these graphs' nodes leave of a capacity.

@@ -59,7 +59,8 @@ impl Clusters {
         let restores: Vec<&Restored> = evidence.restores().collect();
         let last_fence = |cluster: usize| restores.get(cluster).map_or(u64::MAX, |next| next.base - 1);
         restores.first()?;
-        let first = Lineage { records: eras[0].to_vec(), fences: vec![0..=last_fence(0)] };
+        let first_fences = 0..=last_fence(0);
+        let first = Lineage { records: eras[0].to_vec(), fences: vec![first_fences] };
         let (mut together, mut lineages) = (first.records.clone(), vec![first]);
         for (cluster, (era, restored)) in (1..).zip(eras[1..].iter().zip(&restores)) {
             let own = translate(era, cluster, restored);

@@ -77,7 +77,7 @@ pub(super) fn exhaust(effects: EffectClass, scope: Scope) -> anyhow::Result<Run>
                 bail!(
                     "{} is violated:\n{}",
                     property.name,
-                    counterexample.map(|counterexample| counterexample.to_string()).unwrap_or_default()
+                    counterexample.map_or_default(|counterexample| counterexample.to_string())
                 );
             }
             (Expectation::Sometimes, false) => {

@@ -143,7 +143,7 @@ fn all_final(harness: &Harness<'_>) -> anyhow::Result<()> {
     let Some(first) = running.first() else { return Ok(()) };
     let id = first["id"].as_str().unwrap_or_default();
     let nodes = linearizable(harness, &format!("/v1/graphs/{id}/nodes?limit={PAGE}"));
-    let nodes = nodes.map(|nodes| nodes["nodes"].to_string()).unwrap_or_default();
+    let nodes = nodes.map_or_default(|nodes| nodes["nodes"].to_string());
     anyhow::bail!("{} graphs run, such as {id}: {nodes}", running.len())
 }
 

@@ -93,7 +93,7 @@ impl Cluster {
             let forager = programs::Forager::of(self, name, process.life());
             forager.attach(&mut command);
             config::forager(&forager)
-        } + &self.store.as_ref().map(Store::section).unwrap_or_default();
+        } + &self.store.as_ref().map_or_default(Store::section);
         let path = process.config();
         fs::write(path, text).with_context(|| format!("cannot write {}", path.display()))?;
         process.start(command)

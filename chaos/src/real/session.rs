@@ -132,7 +132,7 @@ impl Session {
         if let Some(tally) = verdict.tally() {
             self.tally.add(tally);
         }
-        let faults = evidence.as_ref().map(occurrences).unwrap_or_default();
+        let faults = evidence.as_ref().map_or_default(occurrences);
         self.summary.add_run(&faults, matches!(verdict, Verdict::Violated { .. }));
 
         let page = report::page(title, &verdict, evidence.as_ref());

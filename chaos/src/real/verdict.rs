@@ -50,7 +50,7 @@ fn missing(evidence: &Evidence, agreement: Agreement) -> Vec<String> {
     let faults = occurrences(evidence);
     let unconfirmed = faults.iter().filter(|fault| fault.confirmed_by.is_none());
     missing.extend(unconfirmed.map(|fault| format!("not confirmed: {}", fault.on)));
-    let planned = evidence.plan().map(|plan| plan.faults.clone()).unwrap_or_default();
+    let planned = evidence.plan().map_or_default(|plan| plan.faults.clone());
     let never = planned.into_iter().filter(|kind| !faults.iter().any(|fault| fault.kind == *kind));
     missing.extend(never.map(|kind| format!("there was no {kind}")));
     let calm = calm_submissions(evidence);

@@ -52,7 +52,7 @@ async fn answer_pending(harness: Harness, mut random: Random) {
         let queen = harness.any_queen(&mut random);
         let (client, outsider) =
             (harness.client(&[queen], TIMEOUT), harness.client_as(&[queen], Some(OUTSIDER), TIMEOUT));
-        let pending = client.pending(None, &Page::default()).await.map(|page| page.pending).unwrap_or_default();
+        let pending = client.pending(None, &Page::default()).await.map_or_default(|page| page.pending);
         if lacks_outsider && !pending.is_empty() {
             let hash = TokenHash::of(OUTSIDER.as_bytes());
             lacks_outsider = client.create_token(OUTSIDER, TokenRole::Submit, hash, None).await.is_err();

@@ -261,9 +261,10 @@ impl Plan {
             faults,
             slow: None,
             minority: Minority::ALL[random.pick(Minority::ALL.len()).unwrap_or(0)],
-            work_budget: Some(1 << random.below(8)).filter(|_| features.has(Feature::SmallBudget)),
+            // Both are drawn even if unused, so that turning a feature off changes nothing else in the plan.
+            work_budget: features.has(Feature::SmallBudget).then_some(1 << random.below(8)),
             settings: SettingsVariation::Nothing,
-            limited: Some(LimitsSetup::draw(&mut random)).filter(|_| features.has(Feature::Limits)),
+            limited: features.has(Feature::Limits).then_some(LimitsSetup::draw(&mut random)),
             old_queens: if features.has(Feature::Upgrade) {
                 1 + u16::try_from(random.below(3)).unwrap_or(0)
             } else {

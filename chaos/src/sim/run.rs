@@ -77,7 +77,7 @@ impl std::error::Error for Aborted {}
 
 /// The trace of a run up to the `error` that it returned.
 pub(super) fn trace_until(error: anyhow::Error) -> String {
-    error.downcast::<Aborted>().map(|aborted| aborted.trace).unwrap_or_default()
+    error.downcast::<Aborted>().map_or_default(|aborted| aborted.trace)
 }
 
 /// Runs a plan on a new cluster, through all phases.

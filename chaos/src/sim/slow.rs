@@ -98,7 +98,7 @@ impl Conditions {
         let began = Instant::now();
         let outcome = self.steps(harness, records).await;
         let after_ms = outcome.is_ok().then(|| millis(began.elapsed()));
-        let last_look = outcome.err().map(|error| format!("{error:#}, under {self:?}")).unwrap_or_default();
+        let last_look = outcome.err().map_or_default(|error| format!("{error:#}, under {self:?}"));
         records.write(What::Reached { goal: Goal::SlowStable, after_ms, last_look });
         set(harness, Shape::default(), 0);
         let confirmed_by = Some(format!("{} bytes crossed one link", harness.fabric.sent(Host(1), Host(2))));

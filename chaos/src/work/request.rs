@@ -23,8 +23,8 @@ pub(crate) fn request(call: &Call, ledger: &str) -> (String, Option<Value>) {
             (format!("/v1/graphs{}", query.unwrap_or_default()), Some(workflow.document()))
         }
         Call::Retry { graph, run, from, confirmed, revision: Some(Revision { spec, bypasses_approvals }) } => {
-            let from = from.as_ref().map(|node| format!("&from={node}")).unwrap_or_default();
-            let bundle = spec.bundle.map(|bundle| format!("&bundle={}", bundle_digest(bundle))).unwrap_or_default();
+            let from = from.as_ref().map_or_default(|node| format!("&from={node}"));
+            let bundle = spec.bundle.map_or_default(|bundle| format!("&bundle={}", bundle_digest(bundle)));
             let flags = format!("repeat_irrevocable={confirmed}&bypass_approvals={bypasses_approvals}");
             (format!("/v1/graphs/{graph}/runs?run={run}&{flags}{from}{bundle}"), Some(spec.document()))
         }

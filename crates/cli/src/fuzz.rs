@@ -83,7 +83,8 @@ fn fuzzed_archives_of_outputs_are_unpacked_only_inside_their_directory() {
         .tokens(&["../", "/", "\0", "77777777777"])
         .beside(target::BUFFER_BYTES)
         .repaired_by(|archive| {
-            for block in archive.chunks_exact_mut(512).filter(|block| block[257..].starts_with(b"ustar")) {
+            for block in archive.as_chunks_mut::<512>().0.iter_mut().filter(|block| block[257..].starts_with(b"ustar"))
+            {
                 block[148..156].fill(b' ');
                 let sum: u32 = block.iter().copied().map(u32::from).sum();
                 block[148..156].copy_from_slice(format!("{sum:07o}\0").as_bytes());

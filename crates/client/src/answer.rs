@@ -81,7 +81,7 @@ impl Answer {
 
 /// Reads the error response to a streaming request. Fails with [`ClientError::NoLeader`] if it came from a proxy.
 pub(crate) async fn read_problem(server: &str, status: StatusCode, body: Incoming) -> Result<Problem, ClientError> {
-    let body = Limited::new(body, MAX_PROBLEM_BYTES).collect().await.map(Collected::to_bytes).unwrap_or_default();
+    let body = Limited::new(body, MAX_PROBLEM_BYTES).collect().await.map_or_default(Collected::to_bytes);
     let answer = Answer { server: server.to_owned(), status, index: None, leader: None, body };
     match answer.gateway_error(false) {
         Some(why) => Err(ClientError::NoLeader(format!("{server}: {why}"))),

@@ -302,7 +302,7 @@ impl Transport {
         for (name, value) in &ask.headers {
             request = request.header(*name, value);
         }
-        let body = ask.body.as_ref().map(|(body, _)| body.clone()).unwrap_or_default();
+        let body = ask.body.as_ref().map_or_default(|(body, _)| body.clone());
         request.body(Full::new(body)).map_err(|error| NoAnswer::not_sent(&error))
     }
 

@@ -144,7 +144,7 @@ fn input_named(name: &str) -> Option<&'static str> {
 /// The variable and the name, if the expression is `item`, `results.NAME` or `params.NAME`.
 fn whole_input(expression: &Expr) -> Option<(&'static str, &str)> {
     let (operand, name): (&Expr, &str) = if let Expr::Select(select) = expression {
-        (&select.operand.expr, Some(&select.field).filter(|_| !select.test)?)
+        (&select.operand.expr, (!select.test).then_some(&select.field)?)
     } else if let Expr::Call(CallExpr { func_name, args, .. }) = expression
         && func_name == operators::INDEX
         && let [operand, IdedExpr { expr: Expr::Literal(LiteralValue::String(name)), .. }] = args.as_slice()

@@ -1,6 +1,5 @@
 //! One drill on a cluster: registers the drill, runs the trials, and cleans up regardless of their outcome.
 
-use std::convert::Infallible;
 use std::time::Duration;
 
 use antfarm_cli_support::console::Console;
@@ -137,7 +136,7 @@ impl<'a> Session<'a> {
 
     /// Requests a stop on a real fault, on Ctrl-C or when the drill expires. Never returns, so that the drill stays
     /// renewed while the last trial is checked.
-    async fn supervise(&self, interrupts: &Interrupts) -> Infallible {
+    async fn supervise(&self, interrupts: &Interrupts) -> ! {
         let stop = |reason: String| {
             if self.stop.borrow().is_none() {
                 self.console.end_progress();

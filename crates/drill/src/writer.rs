@@ -35,7 +35,7 @@ impl Writer {
         let (logger, log) = watch::channel(Log::default());
         let (burst_until, mut burst) = watch::channel(Duration::ZERO);
         let task = tokio::spawn(async move {
-            for number in 0.. {
+            for number in 0..usize::MAX {
                 let (document, sent) = (graph(number), now());
                 logger.send_modify(|log| log.pending_since = Some(sent));
                 while let Err(error) = client.submit_graph(document.clone(), "application/json").await {

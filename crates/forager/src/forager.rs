@@ -158,8 +158,8 @@ impl Forager {
         }
         let lease = found.as_ref().map_or(Deadlines::PAST, |found| found.inventory.lease);
         let level = found.as_ref().map_or(KeeperLevel::LATEST, |found| found.inventory.level);
-        let graces = found.as_ref().map(|found| found.inventory.graces()).unwrap_or_default();
-        let held = found.as_ref().map(|found| found.inventory.allocations()).unwrap_or_default();
+        let graces = found.as_ref().map_or_default(|found| found.inventory.graces());
+        let held = found.as_ref().map_or_default(|found| found.inventory.allocations());
         let keeper = KeeperClient::open(keeper_context, found);
         for attempt in unjournaled {
             tracing::warn!(%attempt, "the keeper has an attempt that is not in the journal; terminating it");

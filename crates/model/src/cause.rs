@@ -150,7 +150,7 @@ fn error_text(log: &[&str]) -> Option<String> {
     }
     let later: Vec<usize> = (end..log.len()).filter(|at| !is_frame(log, *at)).collect();
     let last = later.last().filter(|_| later.len() >= DISTANT_LINES);
-    Some(joined(&log[at..end]) + &last.map(|at| format!(" … {}", log[*at])).unwrap_or_default())
+    Some(joined(&log[at..end]) + &last.map_or_default(|at| format!(" … {}", log[*at])))
 }
 
 fn joined(lines: &[&str]) -> String {

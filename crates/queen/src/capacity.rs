@@ -240,7 +240,7 @@ impl Capacity {
 
     /// A member's most recently reported resources.
     pub(crate) fn resources(&self, member: MemberId) -> Resources {
-        self.accounting().members.get(&member).map(|(resources, _)| *resources).unwrap_or_default()
+        self.accounting().members.get(&member).map_or_default(|(resources, _)| *resources)
     }
 
     /// Records a member's resource report. `applied_bytes` must have been read before the report was requested.

@@ -86,7 +86,7 @@ impl StoreHandle {
     /// Reads the leader's reports. Returns the default value on a follower.
     pub(crate) fn with_reports<T: Default>(&self, f: impl FnOnce(&Reports) -> T) -> T {
         let reports = lock(&self.reports).upgrade();
-        reports.map(|reports| f(&reports.lock())).unwrap_or_default()
+        reports.map_or_default(|reports| f(&reports.lock()))
     }
 
     /// Publishes the outcome of a write of the leader, for the alarm and the status. Returns whether it succeeded.

@@ -18,7 +18,6 @@ mod election_tests;
 mod silence;
 
 use std::collections::BTreeMap;
-use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -269,7 +268,7 @@ impl Failover {
     }
 
     /// Keeps the later candidates waiting.
-    async fn repeat_report(&self, view: &View, members: &BTreeMap<u64, RaftMember>) -> Infallible {
+    async fn repeat_report(&self, view: &View, members: &BTreeMap<u64, RaftMember>) -> ! {
         loop {
             sleep(REPORT_INTERVAL / 2).await;
             self.send_report(view, members);

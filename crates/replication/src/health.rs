@@ -140,7 +140,7 @@ impl Health {
 
     /// The [`MemberHealth::flaws`] of a member. Empty if its health is unknown.
     pub fn flaws(&self, member: MemberId) -> BTreeSet<Flaw> {
-        self.state().assessment.members.get(&member).map(|health| health.flaws.clone()).unwrap_or_default()
+        self.state().assessment.members.get(&member).map_or_default(|health| health.flaws.clone())
     }
 
     /// Whether `from` is known not to reach `to` at its HTTP address.

@@ -1,6 +1,5 @@
 //! The runtime for deterministic simulation: random numbers come from a seed, and every task has an owner.
 
-use std::convert::Infallible;
 use std::future::Future;
 use std::io;
 use std::marker::PhantomData;
@@ -25,7 +24,7 @@ pub trait TaskOwner: std::fmt::Debug + Send + Sync + 'static {
 
 /// The tokio runtime, except that tasks are spawned through `O`.
 #[derive(Debug)]
-pub struct Owned<O>(Infallible, PhantomData<fn() -> O>);
+pub struct Owned<O>(!, PhantomData<fn() -> O>);
 
 type Tokio = TokioRuntime;
 

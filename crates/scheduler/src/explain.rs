@@ -189,7 +189,7 @@ impl View<'_> {
         let last = self.instance.closed.last();
         Reason::NeedsDecision {
             why: self.text(),
-            fence: last.map(|last| last.fence).unwrap_or_default(),
+            fence: last.map_or_default(|last| last.fence),
             forager: last.and_then(|last| self.state.forager(last.forager)).map(|forager| forager.name.clone()),
             proven: last.is_some_and(|last| last.ending.is_proven()),
         }

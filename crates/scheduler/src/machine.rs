@@ -243,7 +243,7 @@ impl State {
 
     /// The limits of a tool.
     pub fn tool_limits(&self, name: &str) -> ToolLimits {
-        self.tool_record(name).map(ToolRecord::limits).unwrap_or_default()
+        self.tool_record(name).map_or_default(ToolRecord::limits)
     }
 
     pub(crate) fn tool_record(&self, name: &str) -> Option<&ToolRecord> {

@@ -284,7 +284,7 @@ impl Download<'_> {
         }
         let producer = || source.producer.clone();
         let corrupt = || Interruption::Failure(DownloadError::Corrupt { producer: producer() });
-        let mut slot = Some(slot).filter(|_| object.should_cache);
+        let mut slot = object.should_cache.then_some(slot);
         // Damage in transit must not fail the node, so a mismatch counts only when it repeats.
         for is_first in [true, false] {
             let read = self.store.read_object(source.outputs.key, &object.key, object.range.clone());

@@ -195,7 +195,7 @@ impl Authority {
         }
         params.use_authority_key_identifier_extension = self.certificate.key_identifier.is_some();
         let key = KeyPair::generate()?;
-        let intermediates = self.chain.split_last().map(|(_, rest)| rest.concat()).unwrap_or_default();
+        let intermediates = self.chain.split_last().map_or_default(|(_, rest)| rest.concat());
         let cert = to_pem(&self.sign(params.signed_by(&key, &self.issuer)?.der())?) + &intermediates;
         Ok(Issued { cert, key: key.serialize_pem(), validity })
     }

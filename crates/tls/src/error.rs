@@ -113,7 +113,7 @@ pub(crate) fn map_rustls_error(error: io::Error) -> io::Error {
 
 /// Formats a time in Unix seconds as a date.
 pub(crate) fn date(seconds: i64) -> String {
-    ASN1Time::from_timestamp(seconds).map(|time| time.to_string()).unwrap_or_default()
+    ASN1Time::from_timestamp(seconds).map_or_default(|time| time.to_string())
 }
 
 #[expect(clippy::wildcard_enum_match_arm, reason = "rustls describes the rare cases well enough")]

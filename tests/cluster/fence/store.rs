@@ -134,7 +134,7 @@ fn serve(stream: TcpStream, shared: &Shared) {
     if is_lost {
         return;
     }
-    let tag = object.as_ref().map(|body| format!("ETag: {}\r\n", etag(body))).unwrap_or_default();
+    let tag = object.as_ref().map_or_default(|body| format!("ETag: {}\r\n", etag(body)));
     let body = if request.method == "GET" { object.unwrap_or_default() } else { Vec::new() };
     let head = format!("HTTP/1.1 {status}\r\n{tag}Content-Length: {}\r\nConnection: close\r\n\r\n", body.len());
     let mut stream = reader.into_inner();

@@ -110,7 +110,7 @@ impl Kubelet<'_> {
         for slice in proxied.chain(cached.all("EndpointSlice").filter(is_headless)) {
             let service = text(&slice["metadata"]["labels"]["kubernetes.io/service-name"]);
             for endpoint in items(&slice["endpoints"]).filter(|it| it["conditions"]["ready"] == true) {
-                let host = endpoint["hostname"].as_str().map(|host| format!("{host}.")).unwrap_or_default();
+                let host = endpoint["hostname"].as_str().map_or_default(|host| format!("{host}."));
                 lines.push(format!("{} {host}{service}.farm.svc.cluster.local\n", text(&endpoint["addresses"][0])));
             }
         }

@@ -120,7 +120,7 @@ fn one_graph_under_one_id(calls: &[Operation<'_>]) -> Result<(), String> {
                 describe(operation)
             ));
         }
-        creator = creator.or(Some(operation).filter(|_| new));
+        creator = creator.or(new.then_some(operation));
     }
     Ok(())
 }

@@ -128,7 +128,7 @@ impl Cluster {
 
     /// A queen's metrics, which are empty if it does not respond.
     pub(super) fn metrics(&self, id: u16) -> String {
-        Http::at(self.address(id)).within(METRICS_TIMEOUT).get("/metrics").map(|answer| answer.body).unwrap_or_default()
+        Http::at(self.address(id)).within(METRICS_TIMEOUT).get("/metrics").map_or_default(|answer| answer.body)
     }
 
     pub(super) fn leader(&self) -> anyhow::Result<u16> {

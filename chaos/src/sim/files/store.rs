@@ -131,7 +131,7 @@ pub(super) fn kept_failures(state: &State) -> BTreeMap<AttemptId, Option<Outputs
 }
 
 fn instances_with_files(state: &State) -> impl Iterator<Item = (&GraphRecord, InstanceId, &Instance)> {
-    let retention = state.settings().map(|it| it.policy).unwrap_or_default().retention;
+    let retention = state.settings().map_or_default(|it| it.policy).retention;
     let is_given_up = move |graph: &GraphRecord| {
         state.has_expired_outputs(graph)
             && graph.finished_at.is_some_and(|(_, end)| end.plus(retention) < state.elapsed())

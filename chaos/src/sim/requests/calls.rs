@@ -131,9 +131,9 @@ impl<'a> Calls<'a> {
     async fn send_once(&self, queen: u16, ask: &Ask) -> Result<(), ClientError> {
         let stream =
             self.relay.connect(&http(queen)).await.map_err(|error| ClientError::NoLeader(error.to_string()))?;
-        let body = ask.body.as_ref().map(|(body, _)| String::from_utf8_lossy(body)).unwrap_or_default();
+        let body = ask.body.as_ref().map_or_default(|(body, _)| String::from_utf8_lossy(body));
         let Ask { method, path, .. } = ask;
-        let token = self.secret.map(|secret| format!("authorization: Bearer {secret}\r\n")).unwrap_or_default();
+        let token = self.secret.map_or_default(|secret| format!("authorization: Bearer {secret}\r\n"));
         let request = format!("{method} {path} HTTP/1.1\r\n{token}content-length: {}\r\n\r\n{body}", body.len());
         let response = exchange(stream, &request).await.unwrap_or_default();
         let response = String::from_utf8_lossy(&response);

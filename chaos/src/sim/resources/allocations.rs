@@ -46,7 +46,7 @@ pub(super) async fn record(harness: Harness) {
 impl Seen {
     /// Returns the forager's allocation if it has new attempts.
     fn update(&mut self, state: &State, forager: &Forager) -> Option<Allocation> {
-        let capacity = state.forager_capacity(forager.no).map(|it| it.resources.clone()).unwrap_or_default();
+        let capacity = state.forager_capacity(forager.no).map_or_default(|it| it.resources.clone());
         let open = forager.attempts().map(|(id, _)| *id).filter(|id| state.request_of(id.instance).is_some()).collect();
         let reservation = state.reservations().iter().find(|it| it.forager == Some(forager.no)).map(|it| it.instance);
         let kept = self.reserved.filter(|(instance, _)| Some(*instance) == reservation);

@@ -231,5 +231,5 @@ impl<'a> Injector<'a> {
 
 /// The end of a sentence about an older copy. It may fail, for example at a fence.
 fn ending(outcome: anyhow::Result<()>) -> String {
-    outcome.err().map(|error| format!("; the older one did not succeed: {error}")).unwrap_or_default()
+    outcome.err().map_or_default(|error| format!("; the older one did not succeed: {error}"))
 }

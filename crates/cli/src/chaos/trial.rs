@@ -176,8 +176,7 @@ impl<'a> Runner<'a> {
     async fn unfinished(&self, id: &str) -> String {
         for state in ["running", "waiting"] {
             let page = antfarm_client::Page { state: Some(state.to_owned()), ..Default::default() };
-            let nodes =
-                self.cluster.client.list_nodes(id, None, &page).await.map(|list| list.nodes).unwrap_or_default();
+            let nodes = self.cluster.client.list_nodes(id, None, &page).await.map_or_default(|list| list.nodes);
             if let Some(node) = nodes.iter().find(|node| node.attempts > 0) {
                 return format!(
                     ": {} was {state}, after {}",

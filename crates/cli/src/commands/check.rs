@@ -146,7 +146,7 @@ fn check(
     options.includes = document::Includes::of_document(bytes, &limits, options.format, &mut source::beside(file));
     let compiled = document::read_graph_with_warnings(bytes, &limits, &options);
     let tree = document::expand(bytes, &limits, &options).ok();
-    let mut errors = known_tools.zip(tree.as_ref()).map(|(known, tree)| unknown_tools(tree, known)).unwrap_or_default();
+    let mut errors = known_tools.zip(tree.as_ref()).map_or_default(|(known, tree)| unknown_tools(tree, known));
     let mut bundle = None;
     // Errors in the patterns themselves are among those of `compiled`.
     if let Some(mut tree) = tree
@@ -174,7 +174,7 @@ fn check_schedule(
     console: &Console,
 ) -> Result<(serde_json::Value, String), Vec<FileError>> {
     let (file, now) = (source.parse()?, now());
-    let unknown = file.graph().zip(known_tools).map(|(graph, known)| unknown_tools(graph, known)).unwrap_or_default();
+    let unknown = file.graph().zip(known_tools).map_or_default(|(graph, known)| unknown_tools(graph, known));
     let ValidSchedule { schedule, graph, .. } = match source.check(now) {
         Ok(checked) if unknown.is_empty() => checked,
         checked => {

@@ -187,9 +187,9 @@ impl Status {
         let health = client.cluster_health().await.ok().flatten();
         let history =
             if cluster.leader.is_some() && !console.json() { client.cluster_history().await.ok() } else { None };
-        let leaders = history.flatten().map(|it| it.leaders).unwrap_or_default();
+        let leaders = history.flatten().map_or_default(|it| it.leaders);
         console.result(&Shown { cluster: &cluster, health: health.as_ref() }, || {
-            let links = health.as_ref().map(health::links).unwrap_or_default();
+            let links = health.as_ref().map_or_default(health::links);
             let summary = summary(&cluster, health.as_ref(), &leaders);
             format!("{summary}\n{}{links}{}", listing(&cluster), alarms(&cluster.alarms))
         })?;

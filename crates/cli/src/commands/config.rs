@@ -320,7 +320,7 @@ mod tests {
                 });
                 assert!(missing.is_empty(), "the page lacks {missing:?}");
                 let role = Role::from_str(heading, true).ok();
-                missing = role.map(|role| keys(&role.print(None, &[]).expect("a template"))).unwrap_or_default();
+                missing = role.map_or_default(|role| keys(&role.print(None, &[]).expect("a template")));
             }
             let mut cells: Vec<String> = line.split(" | ").map(str::to_owned).collect();
             let named = line.split(" | ").next().filter(|_| cells.len() == 4).unwrap_or_default().split('`');

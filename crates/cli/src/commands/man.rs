@@ -40,7 +40,7 @@ fn write_pages(command: &Command, directory: &Path) -> std::io::Result<usize> {
         clap_mangen::Man::new(bare).source(concat!("Antfarm ", env!("CARGO_PKG_VERSION"))).manual("Antfarm Manual");
     let mut page = Vec::new();
     man.render(&mut page)?;
-    page.extend(sections(&command.get_after_long_help().map(ToString::to_string).unwrap_or_default()).bytes());
+    page.extend(sections(&command.get_after_long_help().map_or_default(ToString::to_string)).bytes());
     fs::write(directory.join(man.get_filename()), page)?;
     let visible = command.get_subcommands().filter(|one| !one.is_hide_set());
     visible.map(|one| write_pages(one, directory)).chain([Ok(1)]).sum()

@@ -1,6 +1,5 @@
 //! Reports readiness and liveness to a service manager, with the protocol of sd_notify(3).
 
-use std::convert::Infallible;
 use std::ffi::OsStr;
 use std::io;
 use std::os::linux::net::SocketAddrExt;
@@ -42,8 +41,8 @@ pub(crate) fn extend_watchdog(extra: Duration) {
 }
 
 /// Feeds the watchdog, if there is one, for as long as `responds` keeps returning.
-pub(crate) async fn feed_watchdog(responds: impl AsyncFn()) -> Infallible {
-    let Some(timeout) = watchdog_timeout() else { return std::future::pending().await };
+pub(crate) async fn feed_watchdog(responds: impl AsyncFn()) -> ! {
+    let Some(timeout) = watchdog_timeout() else { std::future::pending::<!>().await };
     loop {
         responds().await;
         send("WATCHDOG=1");

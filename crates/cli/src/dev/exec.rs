@@ -110,7 +110,7 @@ pub(super) async fn run(
     if let Some(verdict) = &verdict {
         document["failover"] = json!(verdict);
     }
-    console.result(&document, || verdict.as_ref().map(ToString::to_string).unwrap_or_default())?;
+    console.result(&document, || verdict.as_ref().map_or_default(ToString::to_string))?;
     let exit = outcome::worst(&graphs);
     if exit != Exit::Done {
         console.hint(DEBUGGING_HINT);

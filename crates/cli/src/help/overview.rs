@@ -30,7 +30,7 @@ fn template(command: &Command) -> String {
         let _ = writeln!(text, "{heading}{title}:{heading:#}"); // cannot fail
         for name in names {
             let about = command.find_subcommand(name).and_then(Command::get_about);
-            let about = about.map(ToString::to_string).unwrap_or_default();
+            let about = about.map_or_default(ToString::to_string);
             let _ = writeln!(text, "  {literal}{name:NAME$}{literal:#}{about}"); // cannot fail
         }
         text.push('\n');

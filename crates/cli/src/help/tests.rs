@@ -27,7 +27,7 @@ fn commands() -> Vec<(String, Command)> {
 }
 
 fn after_help(command: &Command) -> String {
-    command.get_after_long_help().map(ToString::to_string).unwrap_or_default()
+    command.get_after_long_help().map_or_default(ToString::to_string)
 }
 
 /// The lines of the help section `title`, up to the next title.

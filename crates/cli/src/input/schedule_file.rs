@@ -73,7 +73,7 @@ impl ScheduleSource {
         let patterns = schedule.declared_files(&Limits::default());
         let patterns =
             patterns.map_err(|errors| errors.into_iter().map(|error| self.about_graph(error)).collect::<Vec<_>>())?;
-        let local = graph_of(schedule).map(|mut tree| LocalPaths::of(&mut tree)).unwrap_or_default();
+        let local = graph_of(schedule).map_or_default(|mut tree| LocalPaths::of(&mut tree));
         Ok(Selection::new(&self.graph_file, patterns, local))
     }
 

@@ -83,7 +83,7 @@ pub(crate) fn problem_lines(graph @ Graph { flow, .. }: &Graph) -> String {
     let trouble = |trouble: &Trouble, note: &str| {
         let default_reason = if trouble.state == "expired" { EXPIRY } else { "no reason was recorded" };
         let cause = trouble.cause().unwrap_or_else(|| default_reason.to_owned());
-        let forager = trouble.forager.as_ref().map(|name| format!(" (on forager {name})")).unwrap_or_default();
+        let forager = trouble.forager.as_ref().map_or_default(|name| format!(" (on forager {name})"));
         let has_more = hints::has_lines(trouble.reason.as_deref());
         let log = (has_more && hinted != Some(&trouble.id) && hints::has_log(graph, trouble))
             .then(|| format!("    its log: antfarm node logs {}\n", hints::path(&graph.id, &trouble.id)));

@@ -1,6 +1,5 @@
 //! Tells a user who waits for a graph that it will not continue by itself.
 
-use std::convert::Infallible;
 use std::time::Duration;
 
 use antfarm_client::api::{Obstacle, Reason};
@@ -22,14 +21,14 @@ const LATER_PAUSE: Duration = Duration::from_secs(15);
 ///
 /// Such a graph cannot always be refused at the start: a sub-graph's requests may come from results, and a condition may
 /// skip the node. Two checks in a row must agree, because foragers may still be connecting.
-pub(crate) async fn warn_of_missing_forager(client: &Client, graph: &str, console: &Console) -> Infallible {
+pub(crate) async fn warn_of_missing_forager(client: &Client, graph: &str, console: &Console) -> ! {
     let mut before = None;
     loop {
         tokio::time::sleep(INTERVAL).await;
         let found = missing_forager(client, graph).await;
         if let Some(text) = found.as_ref().filter(|_| found == before) {
             console.notice(&format!("antfarm: warning: {text}"));
-            return std::future::pending().await;
+            std::future::pending::<!>().await;
         }
         before = found;
     }
@@ -54,12 +53,12 @@ pub(crate) async fn warn_of_holds(
     graph: &str,
     mut counts: watch::Receiver<CountsView>,
     console: &Console,
-) -> Infallible {
+) -> ! {
     let (mut holds, mut checks) = (Holds::default(), 0);
     loop {
         match timeout(FIRST_PAUSES.get(checks).copied().unwrap_or(LATER_PAUSE), counts.changed()).await {
             Ok(Ok(())) => (checks, holds.short_in_term) = (0, None),
-            Ok(Err(_)) => return std::future::pending().await,
+            Ok(Err(_)) => std::future::pending::<!>().await,
             Err(_) => checks += 1,
         }
         let nodes = *counts.borrow();
@@ -70,7 +69,7 @@ pub(crate) async fn warn_of_holds(
             && let Ok(leader) = client.leader().await
             && holds.is_news(&why, leader.term)
         {
-            let change = why.change.map(|change| format!("; {change}")).unwrap_or_default();
+            let change = why.change.map_or_default(|change| format!("; {change}"));
             console.notice(&format!("antfarm: warning: {graph}/{node} waits: {}{change}", why.explanation));
         }
     }

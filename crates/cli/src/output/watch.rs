@@ -60,7 +60,7 @@ pub(crate) async fn watch_updates(
     mut on_update: impl FnMut(&Watch, &Seen) -> anyhow::Result<()>,
 ) -> anyhow::Result<Graph> {
     let shows_progress = plain || console.is_terminal();
-    let mut draw_at = Some(Instant::now()).filter(|_| shows_progress && watch.graph().finished_at.is_none());
+    let mut draw_at = (shows_progress && watch.graph().finished_at.is_none()).then(Instant::now);
     let mut drawn_at = Instant::now();
     let mut announced = Announced::default();
     loop {

@@ -52,7 +52,7 @@ fn fuzzed_archives_are_refused_or_become_canonical_and_unpack_inside_their_direc
 }
 
 fn set_checksums(archive: &mut [u8]) {
-    for block in archive.chunks_exact_mut(512).filter(|block| block[257..].starts_with(b"ustar")) {
+    for block in archive.as_chunks_mut::<512>().0.iter_mut().filter(|block| block[257..].starts_with(b"ustar")) {
         let mut header = tar::Header::from_byte_slice(block).clone();
         header.set_cksum();
         block.copy_from_slice(header.as_bytes());

@@ -177,7 +177,7 @@ fn with_tail(summary: String, printed: &[u8]) -> String {
     }
     let whole = String::from_utf8_lossy(whole);
     let error = error_line(&whole).filter(|line| !tail.contains(line));
-    let error = error.map(|line| format!("{line:.MAX_CAUSE_CHARS$}\n")).unwrap_or_default();
+    let error = error.map_or_default(|line| format!("{line:.MAX_CAUSE_CHARS$}\n"));
     format!("{summary}: {error}…{tail}")
 }
 

@@ -172,7 +172,7 @@ impl ForagerOptions {
 
     /// The environment variables from which the store gets its credentials. Programs must not inherit them.
     pub(crate) fn withheld_variables(&self) -> Vec<&'static str> {
-        self.store.as_ref().map(StoreConfig::credential_variables).unwrap_or_default()
+        self.store.as_ref().map_or_default(StoreConfig::credential_variables)
     }
 
     /// The directories that `append` may write to, or `None` if it may write anywhere.
@@ -209,7 +209,7 @@ impl ForagerConfig {
         } else {
             ("https://", "it needs a [tls] section; see `antfarm pki issue --help`")
         };
-        let queens = table.get_mut("queens").and_then(Value::as_array_mut).map(Vec::as_mut_slice).unwrap_or_default();
+        let queens = table.get_mut("queens").and_then(Value::as_array_mut).map_or_default(Vec::as_mut_slice);
         if options.proxy.is_some() || queens.iter().filter_map(Value::as_str).any(ForagerProxy::is_implied_by) {
             options.proxy.get_or_insert_default().read_urls(queens)?;
             has_options = true;
@@ -262,7 +262,7 @@ impl ForagerConfig {
     /// be reported together.
     #[doc(hidden)]
     pub fn misplaced_keys(text: &str) -> Vec<String> {
-        text.parse().map(|table| misplaced_keys(&table)).unwrap_or_default()
+        text.parse().map_or_default(|table| misplaced_keys(&table))
     }
 
     /// Prints the configuration as TOML that [`ForagerConfig::parse_with_options`] can read. Fails if a path is not

@@ -95,7 +95,7 @@ pub(crate) fn prepare(program: &Program, job: &Job, result_bytes: usize) -> Resu
             dir: job.directory.clone(),
             // The next attempt could complete what a failed one left half done, such as an open transaction.
             kills_on_failure: task.effects != EffectClass::Pure,
-            outputs: task.options.files.as_ref().map(|files| files.outputs.clone()).unwrap_or_default(),
+            outputs: task.options.files.as_ref().map_or_default(|files| files.outputs.clone()),
             attach_in: job.attach_in.clone(),
             only_for: launch.fresh_workers.then_some(assign.attempt.graph),
         }));

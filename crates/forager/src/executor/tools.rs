@@ -155,7 +155,7 @@ mod tests {
         let level = |keys: &str| {
             let text = format!("name = 'f'\ndata_dir = 'd'\nqueens = ['q:1']\n[tools.t]\ncommand = ['a']\n{keys}");
             let (_, mut options) = ForagerConfig::parse_with_options(&text).expect("it is valid");
-            let options = options.programs.pop_first().map(|(_, options)| options).unwrap_or_default();
+            let options = options.programs.pop_first().map_or_default(|(_, options)| options);
             Program::Configured { command: Vec::new(), options }.keeper_level()
         };
         assert_eq!(level("env = { A = 'b' }"), KeeperLevel::Plain);

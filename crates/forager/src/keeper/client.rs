@@ -303,7 +303,7 @@ impl Client {
                 self.emit(attempt, AttemptEvent::Process(program)).await;
             }
             KeeperEvent::Ended { attempt, ended } => {
-                let rules = self.programs.remove(&attempt).map(|entry| entry.rules).unwrap_or_default();
+                let rules = self.programs.remove(&attempt).map_or_default(|entry| entry.rules);
                 self.ended(attempt, ended, &rules).await;
             }
             KeeperEvent::Log { request, text } => {

@@ -1,6 +1,5 @@
 //! Moves messages between a WebSocket and the event loop.
 
-use std::convert::Infallible;
 use std::time::Duration;
 
 use antfarm_model::ProtocolLevel;
@@ -81,7 +80,7 @@ pub(super) async fn pump(
     reason
 }
 
-async fn receive(stream: &mut SplitStream<Socket>, pump: Pump<'_>) -> Result<Infallible, CloseReason> {
+async fn receive(stream: &mut SplitStream<Socket>, pump: Pump<'_>) -> Result<!, CloseReason> {
     let Pump { session, level, watchdog, context: &Context { ref events, frame_bytes, .. }, .. } = pump;
     let mut timeout = FIRST_READ_TIMEOUT;
     let mut decoder = ForagerDecoder::default();
@@ -108,7 +107,7 @@ async fn send(
     queue: &mut mpsc::Receiver<ToQueen>,
     droppable: &mut mpsc::Receiver<ToQueen>,
     pump @ Pump { context, .. }: Pump<'_>,
-) -> Result<Infallible, CloseReason> {
+) -> Result<!, CloseReason> {
     let mut messages = vec![Box::new(context.profile.clone()).into()];
     loop {
         write(sink, &messages, pump).await?;

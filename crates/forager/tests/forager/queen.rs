@@ -307,7 +307,6 @@ impl Queen {
 
     async fn handshake(&mut self) -> Option<Session> {
         let stream = self.accept().await;
-        #[expect(clippy::result_large_err, reason = "the library wants it so")]
         let subprotocol = |request: &Request, mut response: Response| {
             let offered = request.headers().get("Sec-WebSocket-Protocol").and_then(|value| value.to_str().ok());
             assert_eq!(offered.and_then(Codec::choose), Some(Codec::Binary));

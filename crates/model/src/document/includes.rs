@@ -32,7 +32,7 @@ impl Includes {
     pub fn of_document(bytes: &[u8], limits: &Limits, format: Format, read_file: ReadFile<'_>) -> Self {
         let may_include = bytes.windows(5).any(|word| word == b"graph");
         let parsed = may_include.then(|| read::read(bytes, limits, format).ok()).flatten();
-        parsed.map(|parsed| Self::of_tree(parsed.tree, limits, read_file)).unwrap_or_default()
+        parsed.map_or_default(|parsed| Self::of_tree(parsed.tree, limits, read_file))
     }
 
     /// Like [`Self::of_document`], for a parsed graph.

@@ -164,8 +164,7 @@ impl<'a> ScheduleFile<'a> {
     #[doc(hidden)]
     pub fn graph_warnings(&self) -> Vec<Fault> {
         self.graph()
-            .map(|graph| lint::warnings(graph, &Schedule::TIME_PARAMS, &self.tags, &Conditions::default()))
-            .unwrap_or_default()
+            .map_or_default(|graph| lint::warnings(graph, &Schedule::TIME_PARAMS, &self.tags, &Conditions::default()))
     }
 
     /// Converts an error in the graph to an error in the schedule that contains the graph.

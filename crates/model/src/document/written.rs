@@ -109,7 +109,7 @@ pub(super) fn first_found<T: Copy>(graph: &Tree<'_>, find: impl Fn(&Tree<'_>) ->
 impl WrittenNode<'_> {
     /// A path such as `nodes.each.graph.nodes.fetch`.
     pub fn path(&self, listed: Listed) -> String {
-        let outer = self.parent.map(|parent| parent.path(listed) + ".graph.").unwrap_or_default();
+        let outer = self.parent.map_or_default(|parent| parent.path(listed) + ".graph.");
         if let Path::Index(_, index) = self.path
             && (listed == Listed::ByIndex || self.id.is_none())
         {

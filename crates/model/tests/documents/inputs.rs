@@ -25,7 +25,7 @@ fn describe(fields: &str) -> String {
     };
     assert_eq!(graph.check_sound(), Ok(()));
     let name = |node: NodeNo, index: Option<u32>| {
-        format!("{}{}", graph.nodes[node.0 as usize].id, index.map(|index| format!("[{index}]")).unwrap_or_default())
+        format!("{}{}", graph.nodes[node.0 as usize].id, index.map_or_default(|index| format!("[{index}]")))
     };
     let input = |Input { of, path, place }: &Input| {
         let [path, place] = [path, place].map(|text| text.as_ref().map_or("-", FilePath::as_str));

@@ -104,5 +104,5 @@ impl Format {
 
 /// The error for a message of the other direction.
 fn misdirected(frame: &[u8]) -> DecodeError {
-    DecodeError::UnknownType(serde_json::from_slice(frame).map(|Typed { name }| name).unwrap_or_default())
+    DecodeError::UnknownType(serde_json::from_slice(frame).map_or_default(|Typed { name }| name))
 }

@@ -96,7 +96,7 @@ fn has_margin(room: Room) -> bool {
 
 impl Accounting {
     fn spare_graphs<'a>(&self, state: &'a State) -> impl Iterator<Item = (Elapsed, GraphNo)> + use<'a> {
-        state.spare_graphs(self.released.now, state.settings().map(|it| it.policy).unwrap_or_default().retention)
+        state.spare_graphs(self.released.now, state.settings().map_or_default(|it| it.policy).retention)
     }
 
     /// How many spare graphs must go until the state's size `is_enough`, or all of them, and the size that is left.

@@ -132,7 +132,7 @@ fn schedule_change<'a>(schedule: &'a str, change: &'a ScheduleEvent) -> Change<'
                 schedule,
                 time: times.first.to_string(),
                 last_time: (times.count > 1).then(|| times.last.to_string()),
-                count: Some(times.count).filter(|_| times.is_exact),
+                count: times.is_exact.then_some(times.count),
                 kind: record.kind.as_str(),
                 outcome,
                 graph: started_graph(change).map(Name::as_str),

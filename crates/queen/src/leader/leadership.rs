@@ -347,7 +347,7 @@ impl Leadership {
         let now = clock.now();
         // These commands go last, because answers are matched to items by position.
         let added = self.context.read(|state| {
-            let backlog = self.planner.in_flight().room.map(|room| room.backlog_commands(state)).unwrap_or_default();
+            let backlog = self.planner.in_flight().room.map_or_default(|room| room.backlog_commands(state));
             backlog.into_iter().chain(state.needs_rewind(now.wall).then_some(Command::RewindWall))
         });
         let commands = items.iter().flat_map(|item| item.commands.iter().cloned()).chain(added).collect();

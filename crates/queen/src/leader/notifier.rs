@@ -128,7 +128,7 @@ async fn deliver(context: &Context, to: &Receiver) {
 
 /// The message for the notices from `start` to below `end`. `None` if the receiver wants none of them.
 fn message(context: &Context, to: &Receiver, outbox: &Outbox, start: u64, end: u64) -> Option<Message> {
-    let cluster = context.read(State::cluster_uid).map(|uid| uid.to_string()).unwrap_or_default();
+    let cluster = context.read(State::cluster_uid).map_or_default(|uid| uid.to_string());
     let wanted = outbox.notices(start..end).filter(|(_, notice)| to.wants(notice));
     let wanted: Vec<(String, &Notice)> =
         wanted.map(|(number, notice)| (format!("{cluster}-{number}"), notice)).collect();
@@ -168,7 +168,7 @@ async fn report_alarms(context: &Context) {
         let mut current = BTreeMap::<Arc<str>, Arc<str>>::new();
         let note = context.read(drill_note);
         for alarm in alarms.into_iter().take(MAX_BATCH) {
-            let member = alarm.member.map(|member| format!(" for queen {member}")).unwrap_or_default();
+            let member = alarm.member.map_or_default(|member| format!(" for queen {member}"));
             let key = format!("{}{member}{}", alarm.name, if alarm.critical { " (critical)" } else { "" });
             last_seen.insert(key.as_str().into(), now);
             current.insert(key.into(), format!("{:.500}{note}", alarm.message).into());

@@ -20,7 +20,7 @@ const MAX_LISTS: usize = 16;
 /// `args` are the attempt's rendered arguments.
 pub(super) fn of_node(state: &State, shape: &Shape, node: NodeNo, args: &str) -> Option<Files> {
     let (bundle, files, launch) = (shape.bundle(), shape.files(node), &shape.options(node).launch);
-    let outputs = files.map(|files| files.outputs.clone()).unwrap_or_default();
+    let outputs = files.map_or_default(|files| files.outputs.clone());
     let has_attachments = launch.attachments && attachments_in(args).next().is_some();
     let has_datasets = !shape.options(node).datasets.is_empty()
         || (launch.attachments && DatasetInput::names_in(args).any(|name| state.named_dataset(shape, name).is_some()));

@@ -31,7 +31,7 @@ pub(super) async fn serve(
             let bundle = replica.read(|state| {
                 state.bundle(&digest).filter(|_| name.is_some_and(|name| may_read(state, &name))).cloned()
             });
-            let data = bundle.as_ref().map(|bundle| bundle.read(offset, BundleChunk::MAX_BYTES)).unwrap_or_default();
+            let data = bundle.as_ref().map_or_default(|bundle| bundle.read(offset, BundleChunk::MAX_BYTES));
             let total = bundle.map(|bundle| bundle.size());
             format.to_forager(&[BundleChunk { digest, offset, total, data }.into()]).flatten().collect()
         });

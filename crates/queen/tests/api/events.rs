@@ -101,7 +101,7 @@ async fn an_event_stream_for_an_idle_graph_advances_its_position_while_other_gra
     let start = cluster.client().show_cluster().await.expect("it answers").applied_index;
     let mut stream = cluster.client().events(Some(start), Some("quiet"));
     let submit_other_graphs = async {
-        for number in 0.. {
+        for number in 0..u64::MAX {
             cluster.submit(&format!("other-{number}")).await;
             tick().await;
         }

@@ -1,6 +1,5 @@
 //! Sends a leader's heartbeats and batches to one follower, and waits for as long as the connection makes progress.
 
-use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -89,7 +88,7 @@ impl Appender {
         }
     }
 
-    async fn repeat(&self, request: &Request, interval: Duration) -> Infallible {
+    async fn repeat(&self, request: &Request, interval: Duration) -> ! {
         sleep(interval).await;
         loop {
             let next = sleep(interval);

@@ -1,7 +1,6 @@
 //! Accepts peer connections, and handles the requests on each connection in order.
 
 use std::collections::BTreeMap;
-use std::convert::Infallible;
 use std::io;
 use std::pin::pin;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -158,7 +157,7 @@ impl Handler {
         purpose: Purpose,
         mut connection: Connection,
         replaced: &mut oneshot::Receiver<()>,
-    ) -> Result<Infallible, ClosedBy> {
+    ) -> Result<!, ClosedBy> {
         let mut incoming = None;
         loop {
             let frame = tokio::select! {

@@ -18,7 +18,7 @@ const HANDSHAKE_RETRY_PERIOD: Duration = Duration::from_secs(5);
 async fn set_uid(leader: &Replica, uid: Option<u64>) {
     let leadership = eventually("it leads", async || leader.confirm_leadership().await.ok()).await;
     let raise = |uid| vec![Command::RaiseFeatureLevel { level: FeatureLevel::V2 }, Command::SetClusterUid([uid; 2])];
-    let entry = Entry { commands: uid.map(raise).unwrap_or_default(), ..entry(leadership.epoch) };
+    let entry = Entry { commands: uid.map_or_default(raise), ..entry(leadership.epoch) };
     leader.propose(&entry).await.expect("it is queued").await.expect("it commits");
 }
 

@@ -27,7 +27,7 @@ impl Step<'_> {
                     }
                 }
                 self.move_head(Series::Graphs, *replaces, *head)?;
-                let policy = self.state.settings().map(|settings| settings.policy).unwrap_or_default();
+                let policy = self.state.settings().map_or_default(|settings| settings.policy);
                 for &(graph, _) in archived {
                     let _ = self.remove_graph(graph, policy.dedupe_window); // fails only for a graph listed twice
                 }

@@ -55,7 +55,7 @@ impl Step<'_> {
 
     /// Checks the limits that a graph shares with its children.
     fn check_room(&self, record: &GraphRecord, child: &GraphDefinition, size: usize) -> Result<(), Failure<'static>> {
-        let limits = self.state.settings().map(|settings| settings.limits).unwrap_or_default();
+        let limits = self.state.settings().map_or_default(|settings| settings.limits);
         let (children, nodes, bytes) = record.shape.extent();
         let instances: u64 = child.nodes.iter().map(|node| u64::from(node.instances())).sum();
         let most_instances = limits.instances().min(GraphDefinition::MAX_INSTANCES.into());
@@ -139,7 +139,7 @@ impl Step<'_> {
 
     fn take_child_result(&mut self, id: InstanceId, shape: &Shape, child: &Child) {
         let Some(results) = self.state.graph(id.graph).map(Metered::new) else { return };
-        let limit = self.state.settings().map(|settings| settings.limits).unwrap_or_default().result_bytes as usize;
+        let limit = self.state.settings().map_or_default(|settings| settings.limits).result_bytes as usize;
         let result =
             child.result.as_ref().map_or(Ok("null".into()), |result| render_leniently(result, &results, limit));
         self.charge((results.scanned() + result.as_ref().map_or(limit, String::len)) / cost::BULK);

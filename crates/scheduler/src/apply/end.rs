@@ -149,7 +149,7 @@ impl Step<'_> {
             self.need_decision(instance, why);
         } else if self.is_attempted_elsewhere(id) {
         } else if timed_out {
-            let timeout = self.shape(instance.graph).map(|shape| shape.timeout(instance.node)).unwrap_or_default();
+            let timeout = self.shape(instance.graph).map_or_default(|shape| shape.timeout(instance.node));
             self.fail_attempt(instance, true, Failure::Timeout(timeout));
         } else {
             self.requeue(instance);

@@ -50,7 +50,7 @@ impl Step<'_> {
         let result = instance.and_then(|instance| instance.result()).map_or("", AsRef::as_ref);
         let (read, is_attached) =
             (result.len(), matches!(counted, Ok(None)) && attachments_in(result).next().is_some());
-        let limits = self.state.settings().map(|settings| settings.limits).unwrap_or_default();
+        let limits = self.state.settings().map_or_default(|settings| settings.limits);
         let limit = limits.instances().min(GraphDefinition::MAX_INSTANCES.into());
         let others = u64::from(record.counts.total() - 1);
         self.charge((results.scanned() + read) / cost::BULK);

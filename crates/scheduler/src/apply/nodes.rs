@@ -59,7 +59,7 @@ impl Step<'_> {
             return; // the program's exit or an operator's decision sets the final state
         }
         self.set_equal(instances, InstanceState::Expired, None, |_| {});
-        match self.state.graph(id.graph).map(|graph| graph.on_deadline(id.node)).unwrap_or_default() {
+        match self.state.graph(id.graph).map_or_default(|graph| graph.on_deadline(id.node)) {
             _ if shape.options(id.node).optional => self.tolerate(instances),
             OnDeadline::FailGraph => self.fail_graph(&shape, id, GraphState::Expired),
             OnDeadline::SkipSuccessors => self.spawn(id.graph, [skip_task(&shape, id, false)]),
@@ -152,7 +152,7 @@ impl Step<'_> {
 
     /// Cancels the open attempts of identical instances.
     fn cancel_open(&mut self, instances: &Instances, reason: CancelReason) {
-        let open = self.instance(instances.first()).map(|instance| instance.open.clone()).unwrap_or_default();
+        let open = self.instance(instances.first()).map_or_default(|instance| instance.open.clone());
         for attempt in open {
             for id in (Attempts { instances: *instances, fence: attempt.fence }).iter() {
                 self.cancel_attempt(id, attempt.forager, reason);

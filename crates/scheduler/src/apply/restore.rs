@@ -84,7 +84,7 @@ impl State {
     /// The longest lease that may be outstanding: the configured length, or the remainder of a lease from earlier
     /// settings or an earlier cluster.
     fn longest_lease(&self) -> Span {
-        let own = self.settings().map(|settings| settings.policy.lease_ttl).unwrap_or_default();
+        let own = self.settings().map_or_default(|settings| settings.policy.lease_ttl);
         let inherited = match self.core.restore {
             Some(Restore { activated: Some(activated), .. }) => activated.leases_end.since(self.core.elapsed),
             Some(Restore { predecessor: Some(predecessor), .. }) => predecessor.lease,
@@ -200,7 +200,7 @@ impl Step<'_> {
             return Reply::Done;
         };
         let base = activation.now.0.saturating_mul(1_000).max(restore.floor).min(RestorePlan::MAX_FENCE_ABOVE) + 1;
-        let stored_wait = core.settings.map(|settings| settings.policy.lease().patience()).unwrap_or_default();
+        let stored_wait = core.settings.map_or_default(|settings| settings.policy.lease().patience());
         let leases_end = core.elapsed.plus(stored_wait.max(activation.lease_wait)).max(core.lease_horizon);
         restore.activated = Some(Activated { base, index: core.applied.index, leases_end });
         if let Some(predecessor) = &mut restore.predecessor {

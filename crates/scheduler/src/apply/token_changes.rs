@@ -36,7 +36,7 @@ impl Step<'_> {
     /// The action and the subject. A command that was repeated without effect has no events, and returns `None`.
     #[expect(clippy::wildcard_enum_match_arm, reason = "the events describe all other commands")]
     fn describe<'a>(&self, command: &Command, events: &'a [Event]) -> Option<(&'a str, String)> {
-        let of_graph = |action, graph| Some((action, self.graph_id(graph)?.to_string())).filter(|_| !events.is_empty());
+        let of_graph = |action, graph| (!events.is_empty()).then_some((action, self.graph_id(graph)?.to_string()));
         let of_forager = |action, forager| Some((action, self.state.forager(forager)?.name.to_string()));
         match command {
             Command::Cancel { graph, .. } => of_graph("graph_cancelled", *graph),
@@ -96,7 +96,7 @@ fn describe_event(event: &Event) -> Option<(&str, String)> {
         Event::Access(AccessEvent::Token { name, revoked: true }) => ("token_revoked", name),
         Event::Access(AccessEvent::ForagerRevoked(name)) => ("forager_revoked", name),
         Event::Access(AccessEvent::Announced { action, member }) => {
-            return Some((action.as_str(), member.map(|member| member.to_string()).unwrap_or_default()));
+            return Some((action.as_str(), member.map_or_default(|member| member.to_string())));
         }
         Event::Drill { id, outcome, .. } => {
             return Some((if outcome.is_some() { "drill_ended" } else { "drill_started" }, id.to_string()));

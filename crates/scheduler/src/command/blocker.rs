@@ -43,7 +43,7 @@ impl Blocker {
 impl fmt::Display for Blocker {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let path = self.path();
-        let on = self.forager.as_ref().map(|forager| format!(" on forager {forager}")).unwrap_or_default();
+        let on = self.forager.as_ref().map_or_default(|forager| format!(" on forager {forager}"));
         match self.state {
             BlockerState::Unfinished => write!(f, "{path} has not finished"),
             BlockerState::Paused => write!(f, "{path} is paused"),

@@ -198,9 +198,7 @@ impl GraphRecord {
     /// The values that an instance's `if` reads, each with its path, such as `results.check.rows`.
     #[doc(hidden)]
     pub fn condition_values(&self, node: NodeNo, index: u32) -> Vec<(String, String)> {
-        self.with_condition(node, |bound, _| {
-            bound.map(|bound| bound.values(self.item(node, index))).unwrap_or_default()
-        })
+        self.with_condition(node, |bound, _| bound.map_or_default(|bound| bound.values(self.item(node, index))))
     }
 
     /// Binds a node's condition to its results and parameters. `then` also gets the number of bytes read.

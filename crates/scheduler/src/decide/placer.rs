@@ -96,7 +96,7 @@ impl<'a> Placer<'a> {
             wanted: Capacity::Slot,
             open_delta: BTreeMap::new(),
             first: BTreeMap::new(),
-            policy: state.settings().map(|settings| settings.placement).unwrap_or_default(),
+            policy: state.settings().map_or_default(|settings| settings.placement),
             last: in_flight.last_assigned().or(state.index.last_assigned),
             by_load: BTreeSet::new(),
             ledger: OnceCell::new(),

@@ -77,7 +77,7 @@ impl State {
     /// The horizon that `ExpireOutputs` sets at `now`.
     #[doc(hidden)]
     pub fn outputs_horizon_at(&self, now: Elapsed) -> OutputsHorizon {
-        let (root, finished) = (self.archive(), self.settings().map(|it| it.policy).unwrap_or_default().retention);
+        let (root, finished) = (self.archive(), self.settings().map_or_default(|it| it.policy).retention);
         let moved = |horizon: Elapsed, retention: Span| horizon.max(Elapsed(now.0.saturating_sub(retention.0)));
         OutputsHorizon {
             ordinary: moved(root.outputs_horizon.ordinary, finished),

@@ -214,7 +214,7 @@ impl<'a> Reserver<'a> {
     pub(super) fn allows(&mut self, graph: GraphNo) -> bool {
         let Some(room) = self.room.filter(Room::is_short) else { return true };
         let mut size = *self.sizes.entry(graph).or_insert_with(|| {
-            let size = self.state.graph(graph).map(|record| Size::of(self.state, record)).unwrap_or_default();
+            let size = self.state.graph(graph).map_or_default(|record| Size::of(self.state, record));
             Size { attempts: size.attempts + self.in_flight.assigned_in(graph), ..size }
         });
         size.attempts += self.opened.get(&graph).copied().unwrap_or(0);

@@ -47,7 +47,7 @@ impl View<'_> {
                 return self.node(InstanceId { node, index, ..self.id }, false);
             }
             if shape.when(node) == When::Failure {
-                return Cause::NoFailure(shape.node(node).map(|spec| spec.id.to_owned()).unwrap_or_default());
+                return Cause::NoFailure(shape.node(node).map_or_default(|spec| spec.id.to_owned()));
             }
             let lacks_success = self.graph.lacks_success(node);
             without_success = without_success.or(lacks_success.then_some(node));
@@ -118,7 +118,7 @@ impl View<'_> {
     }
 
     fn node(&self, id: InstanceId, ended_graph: bool) -> Cause {
-        let state = self.graph.instance(id.node, id.index).map(|one| one.state).unwrap_or_default();
+        let state = self.graph.instance(id.node, id.index).map_or_default(|one| one.state);
         Cause::Node { name: self.name(id), state, ended_graph }
     }
 }

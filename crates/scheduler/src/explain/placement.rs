@@ -202,7 +202,7 @@ impl View<'_> {
             ForagerState::Lost => return Some(Obstacle::Lost),
             ForagerState::Suspect => return Some(Obstacle::Suspect),
             ForagerState::Quarantined => {
-                let left = standing.quarantined_until.map(|until| until.since(now)).unwrap_or_default();
+                let left = standing.quarantined_until.map_or_default(|until| until.since(now));
                 return Some(Obstacle::Quarantined { left, reason: standing.last_reject });
             }
             ForagerState::Draining => return Some(Obstacle::Draining),

@@ -100,7 +100,7 @@ impl fmt::Display for Reason {
                 write!(f, "its program succeeded, but forager {forager} stopped responding while storing its outputs")
             }
             Self::NeedsDecision { why, fence, forager, .. } => {
-                let at = forager.as_ref().map(|forager| format!(" on forager {forager}")).unwrap_or_default();
+                let at = forager.as_ref().map_or_default(|forager| format!(" on forager {forager}"));
                 write!(f, "it is unknown whether the attempt{at} (fencing token {fence}) took effect: {why}")
             }
             Self::Succeeded { decided_by: Some(by), .. } => write!(f, "{by} decided that it succeeded"),
@@ -108,7 +108,7 @@ impl fmt::Display for Reason {
             Self::Succeeded { forager: None, .. } => f.write_str("it has a result"),
             Self::Failed { why, attempts } => write!(f, "after {}: {why}", Plural(*attempts as usize, "attempt")),
             Self::Expired { deadline, attempts } => {
-                let deadline = deadline.map(|deadline| format!(" {deadline}")).unwrap_or_default();
+                let deadline = deadline.map_or_default(|deadline| format!(" {deadline}"));
                 let before = if *attempts > 0 { "it had a result" } else { "it could start" };
                 write!(f, "its deadline{deadline} passed before {before}")
             }

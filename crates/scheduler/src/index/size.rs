@@ -26,7 +26,7 @@ pub(crate) struct SizeClass {
 
 impl SizeClass {
     pub(crate) fn of(request: &Resources) -> Self {
-        let magnitude = |amount: Option<u64>| u64::BITS - amount.unwrap_or(0).leading_zeros();
+        let magnitude = |amount: Option<u64>| amount.unwrap_or(0).bit_width();
         let names = (!request.named.is_empty()).then(|| Arc::new(request.named.keys().cloned().collect()));
         Self { magnitudes: [magnitude(request.millicpus.map(|amount| amount / 125)), magnitude(request.gpus)], names }
     }

@@ -38,7 +38,7 @@ impl State {
                 for index in 0..graph.instance_count(no) {
                     let Some(instance) = graph.instance(no, index) else { continue };
                     let state = graph.state_of(instance);
-                    let text = instance.text.as_deref().map(|text| format!(" {text}")).unwrap_or_default();
+                    let text = instance.text.as_deref().map_or_default(|text| format!(" {text}"));
                     line(format_args!("  {}[{index}] {state}{text}", node.id));
                 }
             }

@@ -105,7 +105,7 @@ impl GraphRecord {
     /// How far the evaluation of a node's `if` is.
     #[doc(hidden)]
     pub fn condition(&self, node: NodeNo) -> ConditionState {
-        self.gates.get(node.0 as usize).map(|gate| gate.condition).unwrap_or_default()
+        self.gates.get(node.0 as usize).map_or_default(|gate| gate.condition)
     }
 
     /// The answer to an approval, which may have come before the instance was reached.

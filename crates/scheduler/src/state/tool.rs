@@ -57,6 +57,6 @@ impl ToolRecord {
     }
 
     pub(crate) fn limits(&self) -> ToolLimits {
-        self.limiter.as_ref().map(|limiter| limiter.limits).unwrap_or_default()
+        self.limiter.as_ref().map_or_default(|limiter| limiter.limits)
     }
 }

@@ -23,7 +23,7 @@ impl Shape {
     /// The command of a node with `run`. O(length of the command).
     pub(crate) fn command(&self, node: NodeNo) -> Option<Work> {
         let node = self.node(node).filter(|node| node.tool.as_str() == SHELL_TOOL)?;
-        let bundle = self.bundle().map(|digest| digest.0).unwrap_or_default();
+        let bundle = self.bundle().map_or_default(|digest| digest.0);
         let hash = hash_pair([&bundle, without_arguments(node.json())]);
         Some(Work::Command(CommandDigest(u64::from_le_bytes(*hash.first_chunk()?))))
     }

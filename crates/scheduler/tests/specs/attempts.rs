@@ -129,7 +129,7 @@ fn attempt_history_keeps_the_newest_attempts_and_counts_older_ones_by_outcome() 
     }
     let instance = cluster.instance(cluster.id("g", "a"));
     assert_eq!((instance.attempts as usize, instance.closed.len()), (Instance::MAX_CLOSED + 5, Instance::MAX_CLOSED));
-    let older: Vec<_> = instance.older.as_deref().map(|older| older.endings().collect()).unwrap_or_default();
+    let older: Vec<_> = instance.older.as_deref().map_or_default(|older| older.endings().collect());
     assert_eq!(older, [(Ending::Rejected(RejectReason::NoSlot), 1), (Ending::Returned, 4)]);
 }
 

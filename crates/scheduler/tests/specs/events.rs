@@ -38,7 +38,7 @@ fn describe(event: &Event) -> String {
         }
         Event::GraphRemoved { id, .. } => format!("graph {id} is gone"),
         Event::Instances { instances, from, state, attempt } => {
-            let by = attempt.map(|(forager, fence)| format!(" (forager {forager}, fence {fence})")).unwrap_or_default();
+            let by = attempt.map_or_default(|(forager, fence)| format!(" (forager {forager}, fence {fence})"));
             format!("{} {from} -> {state}{by}", range(instances))
         }
         Event::Rejected { forager, attempts, number, reason } => {

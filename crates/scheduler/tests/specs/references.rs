@@ -117,5 +117,5 @@ fn a_large_graph_of_dependency_chains_runs_to_completion() {
 
 pub(crate) fn graphs(cluster: &Cluster) -> String {
     let text = cluster.state.render();
-    text.find("graph").map(|at| text[at..].to_owned()).unwrap_or_default()
+    text.find("graph").map_or_default(|at| text[at..].to_owned())
 }

@@ -112,7 +112,7 @@ pub(super) fn describe(error: &Error) -> BackendError {
     if let Some(own) = cause.and_then(|cause| cause.downcast_ref::<BackendError>()) {
         return own.clone();
     }
-    let text = cause.map(ToString::to_string).unwrap_or_default();
+    let text = cause.map_or_default(ToString::to_string);
     let Some(response) = text.strip_prefix("Server returned ") else { return BackendError::new(text) };
     let status = response.strip_prefix("non-2xx status code: ").and_then(|rest| rest.split(':').next());
     let code = response.split_once("<Code>").and_then(|(_, rest)| rest.split('<').next());
@@ -123,7 +123,7 @@ pub(super) fn describe(error: &Error) -> BackendError {
         (Some("400" | "405" | "501"), _) => ErrorKind::Unsupported,
         (Some(_), _) => ErrorKind::Other,
     };
-    let code = code.map(|code| format!(" ({code})")).unwrap_or_default();
+    let code = code.map_or_default(|code| format!(" ({code})"));
     BackendError::new(format_args!("the server returned {}{code}", status.unwrap_or("an error"))).with_kind(kind)
 }
 

@@ -152,7 +152,7 @@ impl Directory {
     /// What the file system lacks to take `needed` and keep its reserve. The cache's directory may not exist yet.
     fn missing(&self, needed: Space) -> Space {
         let disk = self.path.ancestors().find_map(|path| rustix::fs::statvfs(path).ok());
-        disk.map(|disk| shortfall(&disk, needed)).unwrap_or_default()
+        disk.map_or_default(|disk| shortfall(&disk, needed))
     }
 
     /// Evicts files until `needed` more are within the limits and `missing` is freed. Returns whether both hold.

@@ -2,7 +2,6 @@
 
 mod buckets;
 
-use std::convert::Infallible;
 use std::fmt::Write as _;
 
 use antfarm_env::{Listener, Net, Stream, TcpNetwork};
@@ -73,7 +72,7 @@ impl Server {
     }
 
     /// Answers every request as `answer` says, each on a connection of its own. `None` cuts the connection.
-    async fn serve_all(&mut self, mut answer: impl FnMut(&str) -> Option<(&'static str, String)>) -> Infallible {
+    async fn serve_all(&mut self, mut answer: impl FnMut(&str) -> Option<(&'static str, String)>) -> ! {
         loop {
             if let Some((status, body)) = answer(&self.receive().await) {
                 self.respond(&format!("{status}\r\nconnection: close"), &body).await;
@@ -89,7 +88,7 @@ impl Server {
     }
 
     /// Answers every GET and HEAD with this object, each on a connection of its own.
-    async fn serve_object(&mut self, object: &[u8]) -> Infallible {
+    async fn serve_object(&mut self, object: &[u8]) -> ! {
         loop {
             let (head, size) = (self.receive().await, object.len());
             let range = head.lines().find_map(|line| line.strip_prefix("range: bytes=")?.split_once('-'));

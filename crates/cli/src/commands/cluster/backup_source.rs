@@ -114,7 +114,7 @@ async fn newest(store: Store, of: Option<Namespace>, console: &Console) -> anyho
     found.dedup_by(|older, newest| older.cluster_uid == newest.cluster_uid);
     match found.as_slice() {
         [] => {
-            let of = of.map(|uid| format!(" of the cluster {uid}")).unwrap_or_default();
+            let of = of.map_or_default(|uid| format!(" of the cluster {uid}"));
             Err(Stop::refused(format!("{url} has no verified backup{of}; {SOURCES}")))
         }
         [backup] => {

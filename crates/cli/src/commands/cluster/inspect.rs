@@ -127,6 +127,6 @@ impl Inspected {
             }
         };
         let fields = [vec![source, ("cluster", self.cluster_id.clone())], self.summary.fields()].concat();
-        table::fields(&fields) + &listing + &self.dropped.as_ref().map(Dropped::render).unwrap_or_default()
+        table::fields(&fields) + &listing + &self.dropped.as_ref().map_or_default(Dropped::render)
     }
 }

@@ -89,7 +89,7 @@ impl Recover {
         let restored = Restored::write(&dir, stored.state, &config, voters, &fences).await?;
         let recovered = Recovered { restored, unconfirmed_entries, dropped };
         console.result(&recovered, || {
-            recovered.restored.render() + &recovered.dropped.as_ref().map(Dropped::render).unwrap_or_default()
+            recovered.restored.render() + &recovered.dropped.as_ref().map_or_default(Dropped::render)
         })?;
         recovered.restored.advise(&dir, false, console);
         Ok(Exit::Done)

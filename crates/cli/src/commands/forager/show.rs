@@ -86,7 +86,7 @@ fn summary(forager: &Forager, revoked: Option<&RevokedForager>) -> String {
 fn restrictions(forager: &Forager) -> Vec<String> {
     let remedy = format!("`antfarm forager undrain {}` ends it at once", forager.name);
     let quarantine = forager.quarantine.iter().map(|quarantine| {
-        let last = quarantine.reason.as_ref().map(|reason| format!(" (last: {reason})")).unwrap_or_default();
+        let last = quarantine.reason.as_ref().map_or_default(|reason| format!(" (last: {reason})"));
         format!("no work for {} s after too many consecutive rejections{last}; {remedy}", seconds(quarantine.left_ms))
     });
     let tools = forager.tool_quarantines.iter().map(|quarantine| {

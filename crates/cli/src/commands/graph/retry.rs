@@ -201,7 +201,7 @@ pub(crate) fn describe(GraphRetry { graph, new, plan, .. }: &GraphRetry, options
             )
         }
         _ if *new => {
-            let notes = plan.as_ref().map(|plan| retry_plan::notes(plan, from)).unwrap_or_default();
+            let notes = plan.as_ref().map_or_default(|plan| retry_plan::notes(plan, from));
             format!("{id} retried as run {current}; {} of {} already succeeded\n{notes}", nodes.succeeded, nodes.total)
         }
         _ if options.run.is_some_and(|run| current > run) || graph.finished_at.is_none() => {

@@ -177,7 +177,7 @@ fn listing(graph: &Graph, nodes: &[Node], waits: &BTreeMap<&str, String>) -> Str
             node.id.clone(),
             if flow.tolerated { format!("{state}, tolerated") } else { state },
             node.tool.clone(),
-            or_dash(Some(&node.class).filter(|_| flow.approval.is_none() && flow.sub_graph.is_none())),
+            or_dash((flow.approval.is_none() && flow.sub_graph.is_none()).then_some(&node.class)),
             if node.instances.is_some() { "-".to_owned() } else { node.attempts.to_string() },
             or_dash(node.forager.as_ref()),
             or_dash(

@@ -127,7 +127,7 @@ fn flow_rows(flow: &NodeFlowView) -> impl Iterator<Item = (&'static str, String)
 
 /// The token comes before the texts that the request chose, so that they cannot imitate it.
 fn answer(AnswerView { approved, by, token, why, at }: &AnswerView) -> String {
-    let token = token.as_ref().map(|token| format!(" with the token {token}")).unwrap_or_default();
+    let token = token.as_ref().map_or_default(|token| format!(" with the token {token}"));
     let (verb, colon) = (if *approved { "approved" } else { "rejected" }, if why.is_empty() { "" } else { ": " });
     format!("{verb} at {at}{token} by {}{colon}{why}", escape::line(by))
 }

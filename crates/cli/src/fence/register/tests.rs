@@ -103,7 +103,7 @@ struct Failing {
 
 impl Failing {
     fn step(&self) -> Result<(), StorageError> {
-        let left = self.left.fetch_update(Ordering::Relaxed, Ordering::Relaxed, |left| left.checked_sub(1));
+        let left = self.left.try_update(Ordering::Relaxed, Ordering::Relaxed, |left| left.checked_sub(1));
         // Read a missing file to obtain a `StorageError`; its kind does not matter.
         left.map(|_| ()).map_err(|_| self.disk.read(Path::new("/gone")).expect_err("there is no such file"))
     }

@@ -7,7 +7,6 @@ mod pipes;
 mod sentry_socket;
 mod worker;
 
-use std::convert::Infallible;
 use std::io;
 use std::os::fd::OwnedFd;
 use std::path::Path;
@@ -266,7 +265,7 @@ async fn watch(
                 *has_partial_request = control.send(request).await.is_err();
             }
         }
-        std::future::pending::<Infallible>().await
+        std::future::pending::<!>().await
     };
     tokio::select! {
         biased;

@@ -172,7 +172,7 @@ impl<'c, 't, 'p> Compiler<'c, 't, 'p> {
             fields.optional("after", errors, |place, errors| after(place, resolver, errors)).unwrap_or_default();
         let launch = run.as_ref().map(|run| launch::read(place, &fields, &self.defaults, run.options, errors));
         let launch = launch.unwrap_or_default();
-        let run = run.map(|run| run.options).unwrap_or_default();
+        let run = run.map_or_default(|run| run.options);
         let (none_failed, any_succeeded) = (trigger.is_join(), trigger == Trigger::AnySucceeded);
         let mut options =
             NodeOptions { none_failed, any_succeeded, run, launch, ..self.options(place, &fields, resolver) };

@@ -1,6 +1,5 @@
 //! Makes requests wait for working memory, and counts a large response until it is sent.
 
-use std::convert::Infallible;
 use std::time::Duration;
 
 use axum::body::{Body, HttpBody as _, to_bytes};
@@ -51,7 +50,7 @@ pub(super) async fn count_response(api: Api, request: Request, next: Handler) ->
     parts.headers.insert(header::CONTENT_LENGTH, bytes.len().into());
     let mut rest = Bytes::from_owner(Counted { value: Vec::from(bytes).into_boxed_slice(), _room: room });
     let pieces = std::iter::from_fn(move || (!rest.is_empty()).then(|| rest.split_to(rest.len().min(PIECE_BYTES))));
-    Ok(Response::from_parts(parts, Body::from_stream(stream::iter(pieces.map(Ok::<_, Infallible>)))))
+    Ok(Response::from_parts(parts, Body::from_stream(stream::iter(pieces.map(Ok::<_, !>)))))
 }
 
 impl Api {

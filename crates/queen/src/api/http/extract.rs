@@ -1,6 +1,5 @@
 //! Extracts the arguments of handlers: the API's state, query strings and JSON bodies.
 
-use std::convert::Infallible;
 use std::fmt::Display;
 
 use antfarm_api::requests::{CommonQuery, NoQuery, Page, SearchQuery};
@@ -15,9 +14,9 @@ use crate::api::Api;
 
 /// Passes a handler the state that it runs with.
 impl FromRequestParts<Api> for Api {
-    type Rejection = Infallible;
+    type Rejection = !;
 
-    async fn from_request_parts(_: &mut Parts, api: &Api) -> Result<Self, Infallible> {
+    async fn from_request_parts(_: &mut Parts, api: &Api) -> Result<Self, !> {
         Ok(api.clone())
     }
 }

@@ -99,7 +99,7 @@ pub(crate) async fn stream(
     };
     let body = Body::from_stream(stream::unfold(streaming, async |mut streaming| {
         let text = streaming.next().await?;
-        Some((Ok::<_, std::convert::Infallible>(Bytes::from(text)), streaming))
+        Some((Ok::<_, !>(Bytes::from(text)), streaming))
     }));
     let headers = [
         (header::CONTENT_TYPE, "text/event-stream"),

@@ -94,8 +94,8 @@ impl Api {
                 let shape = state.graph(id.instance.graph).map(antfarm_scheduler::GraphRecord::shape);
                 let node = shape.and_then(|shape| shape.node(id.instance.node));
                 HeldView {
-                    graph: shape.map(|shape| shape.graph().id.to_string()).unwrap_or_default(),
-                    node: node.map(|node| node.id.to_string()).unwrap_or_default(),
+                    graph: shape.map_or_default(|shape| shape.graph().id.to_string()),
+                    node: node.map_or_default(|node| node.id.to_string()),
                     index: id.instance.index,
                     fence: id.fence.0,
                     started: attempt.started_at.is_some(),

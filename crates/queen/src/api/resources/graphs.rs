@@ -109,7 +109,7 @@ pub(crate) async fn show(
         view.submitted_by = submitted_by;
         view.run = Some(it.graph.run());
         view.revisions = retry_plan::revision_views(&it.graph);
-        view.params = shape.params().map(|params| (**params).clone()).unwrap_or_default();
+        view.params = shape.params().map_or_default(|params| (**params).clone());
         view.max_parallel = shape.max_parallel();
         view.masked_results = it.masked_results();
         view.worker_warnings = it.worker_warnings();

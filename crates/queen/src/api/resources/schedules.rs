@@ -180,7 +180,7 @@ fn read(
     let file = ScheduleFile::parse(body, limits, options.format)?;
     let next_time = |timing: &Timing, zone: &str| antfarm_calendar::next_time(timing, zone, now);
     let checked = file.compile(limits, options, &next_time);
-    let mut unknown = file.graph().map(|graph| unknown_tools_in_tree(graph, tools)).unwrap_or_default();
+    let mut unknown = file.graph().map_or_default(|graph| unknown_tools_in_tree(graph, tools));
     if let Ok((_, graph)) = &checked
         && unknown.is_empty()
     {

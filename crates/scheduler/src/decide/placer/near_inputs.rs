@@ -18,7 +18,7 @@ impl Placer<'_> {
     pub(super) fn near_inputs(&self, subqueue: &SubqueueId, id: InstanceId) -> std::vec::IntoIter<ForagerNo> {
         let graph = self.state.graph(id.graph);
         let graph = graph.filter(|graph| subqueue.pin.is_none() && graph.shape().options(id.node).near_inputs);
-        let mut foragers = graph.map(|graph| graph.foragers_of_inputs(id.node)).unwrap_or_default();
+        let mut foragers = graph.map_or_default(|graph| graph.foragers_of_inputs(id.node));
         foragers.retain(|no| self.state.forager(*no).is_some_and(|forager| forager.may_use(subqueue.tool)));
         foragers.into_iter()
     }

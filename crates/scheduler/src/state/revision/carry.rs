@@ -247,7 +247,7 @@ fn push_instances(
     for index in 0..count {
         let index = items.map_or(Some(index), |items| items.back(index)).filter(|_| expanded.is_none());
         let instance = former.zip(index).and_then(|((old, node), index)| old.instance(node, index));
-        record.instances.push(instance.map(adopt).unwrap_or_default());
+        record.instances.push(instance.map_or_default(adopt));
     }
     if let Some(expanded) = expanded.filter(|_| is_same) {
         record.expanded.insert(node, expanded.iter().map(adopt).collect());

@@ -61,7 +61,7 @@ impl Kind {
             requires: node.requires.clone(),
             secrets: node.secrets().clone(),
             resources: node.options.as_ref().and_then(|options| options.resources.clone()),
-            run: node.options.as_ref().map(|options| options.run).unwrap_or_default(),
+            run: node.options.as_ref().map_or_default(|options| options.run),
             array: node.array,
             when: node.when,
             expands: matches!(node.for_each.as_deref(), Some(ForEach::Result { .. })),

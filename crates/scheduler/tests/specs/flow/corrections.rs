@@ -11,7 +11,7 @@ const RECORDED: Result<Reply, Refusal> = Ok(Reply::Decided { new: true });
 impl Pipeline {
     fn correct(&mut self, node: &str, result: &str) -> Result<Reply, Refusal> {
         let instance = self.cluster.id("g", node);
-        let fence = self.cluster.instance(instance).closed.last().map(|last| last.fence).unwrap_or_default();
+        let fence = self.cluster.instance(instance).closed.last().map_or_default(|last| last.fence);
         let answer = self.cluster.decide(AttemptId { instance, fence }, Verdict::Succeed { result: result.into() });
         self.settle();
         answer

@@ -53,7 +53,7 @@ impl<'a> Room<'a> {
         spare.sort_by_key(|worker| (worker.is_idle(self.now) && !shares_gpu(worker), worker.since));
         let (wanted, mut is_free) = (request.amounts(), true);
         for worker in spare {
-            let held = worker.kind.allocation.as_deref().map(Allocation::amounts).unwrap_or_default();
+            let held = worker.kind.allocation.as_deref().map_or_default(Allocation::amounts);
             let is_short = |resource: &Resource| wanted.amount(resource) > 0 && excess.amount(resource) > 0;
             if shares_gpu(worker) || held.amounts().any(|(resource, amount)| amount > 0 && is_short(&resource)) {
                 worker.retire();

@@ -1,6 +1,5 @@
 //! Enforces an attempt's kill deadline from the keeper, in case its sentry is paused.
 
-use std::convert::Infallible;
 use std::time::Duration;
 
 use super::Context;
@@ -16,7 +15,7 @@ const REPORT_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// Waits for the kill deadline and kills the sentry's descendants. Then kills the sentry too, unless its final report
 /// arrives first and the caller drops this future. The sentry is an unreaped child, so its pid cannot have been reused.
-pub(super) async fn enforce(sentry: u32, context: &Context) -> Infallible {
+pub(super) async fn enforce(sentry: u32, context: &Context) -> ! {
     let (env, mut deadlines) = (&context.env, context.deadlines.clone());
     loop {
         let left = deadlines.borrow_and_update().deadlines().kill_at.saturating_sub(env.boot_time());
@@ -36,7 +35,7 @@ pub(super) async fn enforce(sentry: u32, context: &Context) -> Infallible {
     let pinned = loop {
         match PinnedProcess::open(sentry) {
             Ok(Some(pinned)) => break pinned,
-            Ok(None) => return std::future::pending().await,
+            Ok(None) => std::future::pending::<!>().await,
             Err(_) => tokio::time::sleep(CHECK_INTERVAL).await,
         }
     };

@@ -2,7 +2,6 @@
 //!
 //! This runs beside a cgroup too, whose controllers are off while systemd restarts the forager.
 
-use std::convert::Infallible;
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
@@ -58,7 +57,7 @@ impl<'a> Meter<'a> {
     }
 
     /// Watches the descendants of `sentry`, an unreaped child. Drop the future before the sentry is reused.
-    pub(super) async fn watch(&self, sentry: u32) -> Infallible {
+    pub(super) async fn watch(&self, sentry: u32) -> ! {
         let _listed = self.context.programs.add(sentry, Arc::clone(&self.program));
         tokio::select! {
             biased;
@@ -98,7 +97,7 @@ impl<'a> Meter<'a> {
         self.program.kill_cause().is_some()
     }
 
-    async fn keep_sampling(&self, sentry: u32) -> Infallible {
+    async fn keep_sampling(&self, sentry: u32) -> ! {
         let Pace { shortest, longest, cpu_parts } = if self.limit.is_some() { LIMITED } else { UNLIMITED };
         let mut pause = FIRST_PAUSE;
         loop {
@@ -141,7 +140,7 @@ impl<'a> Meter<'a> {
     /// Combines the samples with what the sentry and the cgroup have counted. Returns `None` if the program did not
     /// start, or its sentry was lost for another reason than the limit.
     pub(super) fn finish(&self, reaped: Option<Measurement>) -> Option<Measurement> {
-        let group = self.context.group.as_ref().map(AttemptGroup::usage).unwrap_or_default();
+        let group = self.context.group.as_ref().map_or_default(AttemptGroup::usage);
         let out_of_memory = self.killed_for() == Some(KillCause::OwnLimit) || group.out_of_memory;
         let mut total = reaped.or(out_of_memory.then(Measurement::default))?;
         total.cpu_ms = total.cpu_ms.max(group.cpu_ms);

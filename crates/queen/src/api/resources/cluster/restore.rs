@@ -45,13 +45,13 @@ pub(crate) async fn show(api: Api, Params(query): Params<RestoreQuery>) -> Resul
         let leases_end = state.previous_leases_end().unwrap_or_default();
         (state.predecessor(), leases_end.since(now.elapsed), graphs, foragers)
     });
-    let first_lost = predecessor.map(|predecessor| predecessor.first_lost).unwrap_or_default();
+    let first_lost = predecessor.map_or_default(|predecessor| predecessor.first_lost);
     let only_graph = query.graph.clone();
     let (mut paused_graphs, mut evidence) = (api.shared.env)
         .blocking(move || (paused(&graphs, now.wall), Evidence::new(&graphs, Fence(base), first_lost, only_graph)))
         .await;
 
-    let from = predecessor.map(|predecessor| predecessor.oldest_open).unwrap_or_default();
+    let from = predecessor.map_or_default(|predecessor| predecessor.oldest_open);
     let queried = foragers.into_iter().filter(|_| query.foragers.unwrap_or(true));
     let mut records = futures_util::stream::iter(queried)
         .map(|(forager, name)| {

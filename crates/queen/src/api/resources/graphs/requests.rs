@@ -261,5 +261,5 @@ fn suggestion(state: &State, request: &Resources) -> String {
     let capacities = state.foragers().filter_map(|forager| state.forager_capacity(forager.no));
     let known: BTreeSet<&str> = capacities.flat_map(|it| it.resources.named.keys()).map(Name::as_str).collect();
     let unknown = request.named.keys().find(|name| !known.contains(name.as_str()));
-    unknown.map(|name| did_you_mean(name.as_str(), known)).unwrap_or_default()
+    unknown.map_or_default(|name| did_you_mean(name.as_str(), known))
 }

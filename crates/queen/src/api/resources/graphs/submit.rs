@@ -265,7 +265,7 @@ impl Reader<'_> {
                 Err(located.unwrap_or_else(|| unknown_tools_in_graph(&graph, known)))
             }
             Err(mut errors) => {
-                errors.extend(tree().map(|tree| unknown_tools_in_tree(&tree, known)).unwrap_or_default());
+                errors.extend(tree().map_or_default(|tree| unknown_tools_in_tree(&tree, known)));
                 errors.sort_by_key(|error| (error.position.is_none(), error.position));
                 Err(errors)
             }

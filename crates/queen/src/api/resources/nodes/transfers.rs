@@ -37,7 +37,7 @@ impl Api {
         };
         let progress =
             if total > 0 { format!(": {} of {}", format_size(done), format_size(total)) } else { String::new() };
-        let delay = error.as_ref().map(|error| format!("; the transfer is delayed: {error}")).unwrap_or_default();
+        let delay = error.as_ref().map_or_default(|error| format!("; the transfer is delayed: {error}"));
         view.reason = code.into();
         view.explanation = format!("{activity} (fence {}){progress}{delay}", fence.0);
         view.change = Some(if error.is_some() { DELAYED } else { change }.to_owned());

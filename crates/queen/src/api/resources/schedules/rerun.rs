@@ -121,8 +121,7 @@ impl Api {
         let (id, schedule) = (snapshot.graph.shape().graph().id.clone(), record.definition().clone());
         // A manual run keeps the values of its trigger. All others come from the schedule.
         let is_scheduled = id == schedule.run_id(time.at);
-        let given =
-            snapshot.graph.shape().params().filter(|_| !is_scheduled).map(|it| (**it).clone()).unwrap_or_default();
+        let given = snapshot.graph.shape().params().filter(|_| !is_scheduled).map_or_default(|it| (**it).clone());
         let own = given.iter().filter_map(|(name, value)| Some((name.clone(), value.clone()?))).collect();
         let compile = move || schedule.with_params(&own, &limits)?.run_graph(id, time, &limits);
         let mut document = self.run_with_parse_permit(compile).await?.map_err(Problem::invalid)?;

@@ -1,6 +1,5 @@
 //! Passes attempts to a running worker, one at a time, until the worker must end.
 
-use std::convert::Infallible;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
@@ -71,7 +70,7 @@ impl<'a> Session<'a> {
     }
 
     /// Runs attempts in the worker below `sentry`, and then makes the sentry end it.
-    pub(super) async fn serve(&mut self, sentry: u32, inbox: mpsc::Receiver<Arc<Call>>) -> Infallible {
+    pub(super) async fn serve(&mut self, sentry: u32, inbox: mpsc::Receiver<Arc<Call>>) -> ! {
         self.usage.exclude_earlier_programs(sentry);
         let Err(ending) = self.run_attempts(sentry, inbox).await;
         let is_interrupted = self.interruption().is_some();
@@ -85,7 +84,7 @@ impl<'a> Session<'a> {
         }
     }
 
-    async fn run_attempts(&mut self, sentry: u32, mut inbox: mpsc::Receiver<Arc<Call>>) -> Result<Infallible, Ending> {
+    async fn run_attempts(&mut self, sentry: u32, mut inbox: mpsc::Receiver<Arc<Call>>) -> Result<!, Ending> {
         if let Err(exit) = outcome::of_start(self.link.next().await, self.secrets) {
             return Err(exit.map_or(Ending::Exit, |exit| self.fail(exit)));
         }

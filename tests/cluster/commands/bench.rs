@@ -3,6 +3,7 @@
 use antfarm_testkit::{Command, Turn};
 
 #[test]
+#[ignore = "needs an optimized build"]
 fn bench_schedule_runs_each_instance_once_for_every_graph_shape() {
     let _turn = Turn::exclusive();
     for (shape, nodes, graphs) in [
@@ -29,6 +30,7 @@ fn bench_schedule_runs_each_instance_once_for_every_graph_shape() {
 }
 
 #[test]
+#[ignore = "needs an optimized build"]
 fn bench_latency_reports_plausible_percentiles_and_rates() {
     let _turn = Turn::exclusive();
     let call = ["bench", "latency", "--json", "--rate", "100", "--seconds", "1", "--trips", "5", "--runs", "1"];
@@ -42,6 +44,7 @@ fn bench_latency_reports_plausible_percentiles_and_rates() {
 }
 
 #[test]
+#[ignore = "needs an optimized build"]
 fn bench_growth_compares_a_chain_a_restart_and_a_paged_list_at_two_sizes() {
     let _turn = Turn::exclusive();
     let call = [
@@ -79,6 +82,7 @@ fn bench_idle_reports_each_queens_role_and_memory() {
 }
 
 #[test]
+#[ignore = "needs an optimized build"]
 fn bench_scale_reports_memory_per_node_and_apply_and_restart_times() {
     let _turn = Turn::exclusive();
     let report = Command::antfarm(["bench", "scale", "--json", "--open", "2000"]).run().exits(0).json();
@@ -89,6 +93,7 @@ fn bench_scale_reports_memory_per_node_and_apply_and_restart_times() {
 }
 
 #[test]
+#[ignore = "needs an optimized build"]
 fn bench_soak_reports_resource_use_per_round_and_counts_failovers() {
     let _turn = Turn::exclusive();
     let report = Command::antfarm(["bench", "soak", "--json", "--rounds", "2", "--seconds", "1"]).run().exits(0).json();

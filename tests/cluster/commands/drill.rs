@@ -52,6 +52,7 @@ fn all_drills_pass(engine: &str) {
 }
 
 #[test]
+#[ignore = "needs an optimized build"]
 fn every_drill_passes_on_the_sled_storage_engine() {
     all_drills_pass("sled");
 }

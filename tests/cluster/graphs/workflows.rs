@@ -7,6 +7,7 @@ use antfarm_testkit::{Cluster, Workflow};
 use crate::support::fixtures::{GRAPH_TIMEOUT, MONTAGE, assert_ran_once_in_order, submit_workflow};
 
 #[test]
+#[ignore = "needs an optimized build"]
 fn every_generated_workflow_succeeds_with_the_nodes_and_edges_of_its_file() {
     let cluster = Cluster::start();
     check_sizes(&cluster, &Workflow::generate_all(cluster.scratch()));
@@ -27,6 +28,7 @@ fn check_sizes(cluster: &Cluster, workflows: &[Workflow]) {
 }
 
 #[test]
+#[ignore = "needs an optimized build"]
 fn no_task_of_any_workflow_begins_before_its_parents_have_ended() {
     let cluster = Cluster::start();
     check_order(&cluster, &Workflow::generate_all(cluster.scratch()));

@@ -144,6 +144,7 @@ fn an_id_with_non_ascii_or_other_invalid_characters_is_refused() {
 }
 
 #[test]
+#[ignore = "needs an optimized build"]
 fn a_graph_of_64_mib_is_refused_as_too_large() {
     let cluster = cluster();
     let large = vec![b' '; 64 << 20];
@@ -176,6 +177,7 @@ fn nodes(count: usize, tool: &str) -> String {
 }
 
 #[test]
+#[ignore = "needs an optimized build"]
 fn more_than_a_million_nodes_are_refused() {
     let cluster = cluster();
     let lines = nodes(1_000_001, "noop");

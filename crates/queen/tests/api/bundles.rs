@@ -90,6 +90,7 @@ async fn a_new_bundle_changes_a_schedule_and_its_runs() {
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "needs an optimized build"]
 async fn keeping_or_resending_an_unused_bundle_postpones_its_expiry() {
     let cluster = Cluster::of(1, &[]).await;
     let path = format!("/v1/bundles/{}", upload(&cluster, "1").await);

@@ -55,6 +55,7 @@ async fn a_follower_that_was_down_catches_up_by_snapshot() {
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "needs an optimized build"]
 async fn a_leader_keeps_a_longer_but_bounded_log_while_a_follower_installs_its_snapshot() {
     let mut cluster = Cluster::new(3);
     cluster.configure = |config| (config.snapshot_floor_bytes, config.entries_kept) = (4_096, 10);

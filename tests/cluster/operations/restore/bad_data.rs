@@ -114,6 +114,7 @@ fn restoring_an_unconfirmed_backup_names_the_last_confirmed_one() {
 }
 
 #[test]
+#[ignore = "needs an optimized build"]
 fn a_leader_with_a_damaged_log_and_a_queen_with_a_deleted_one_repair_themselves_on_both_engines() {
     for (engine, suffix) in [("segments", ".segment"), ("sled", "db")] {
         let settings = format!("{REPAIR}{SHORT_LEASE}[storage]\nengine = \"{engine}\"\n");

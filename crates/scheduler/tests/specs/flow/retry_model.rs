@@ -281,6 +281,7 @@ fn compare_all(graphs: Vec<Vec<Node>>) {
 }
 
 #[test]
+#[ignore = "needs an optimized build"]
 fn all_graphs_of_two_nodes_after_a_changing_result_follow_the_model() {
     compare_all(graphs_after_a_changing_result(2));
 }

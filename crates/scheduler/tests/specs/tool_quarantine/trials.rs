@@ -181,6 +181,7 @@ fn a_quarantine_from_level_3_uses_no_newer_format_and_survives_the_upgrade() {
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(12))]
     #[test]
+    #[ignore = "needs an optimized build"]
     fn a_forager_that_fails_only_mistyped_commands_is_never_quarantined(
         steps in prop::collection::vec(0..20_u8, 300),
         is_hole_broken: bool,

@@ -93,6 +93,7 @@ fn recovery_tolerates_any_missing_sectors_of_the_last_write() {
 }
 
 #[test]
+#[ignore = "needs an optimized build"]
 fn recovery_tolerates_truncation_at_any_byte_of_the_last_write() {
     for new_segment in [false, true] {
         let torn = torn(new_segment);

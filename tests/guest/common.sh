@@ -51,6 +51,7 @@ reset() {
   systemctl kill --signal KILL 'antfarm-*.service' 2> /dev/null || true
   systemctl stop 'antfarm-*'
   systemctl reset-failed
+  # shellcheck disable=SC2114 # this runs in the guest, where only the checks write to /srv
   rm -rf /etc/antfarm /etc/systemd/system/{,*.wants/}antfarm-* /var/lib/{,private/}antfarm* /srv/* colony
   dpkg --purge antfarm > /dev/null 2>&1
   journalctl --quiet --rotate --vacuum-time 1us
@@ -70,7 +71,7 @@ END
   sed -i '1i allow_shell = true' colony/worker/forager.toml
   # Frequent heartbeats would use up the emulated CPU.
   sed -i '1i raft.heartbeat = "300ms"\nraft.election_timeout_min = "1s"\nraft.election_timeout_max = "1500ms"' colony/*/queen.toml
-  for host in 127.0.0.1 worker; do cp -r "colony/$host"/* /etc/antfarm/; done
+  for host in 127.0.0.1 worker; do cp -R "colony/$host"/* /etc/antfarm/; done
   connect
 }
 
@@ -87,12 +88,12 @@ deploy() {
 # Starts three queens on the loopback addresses. Two run under copies of the packaged unit.
 start_three_queens() {
   for id in 2 3; do
-    cp -r colony/127.0.0.$id /etc/antfarm/queen$id
+    cp -R colony/127.0.0.$id /etc/antfarm/queen$id
     chown -R antfarm-queen: /etc/antfarm/queen$id
     sed -i "s|^data_dir = .*|data_dir = '/var/lib/antfarm/queen$id'|" /etc/antfarm/queen$id/queen.toml
     sed "s|antfarm/queen\.toml|antfarm/queen$id/queen.toml|; s|=antfarm/queen$|&$id|" \
       /usr/lib/systemd/system/antfarm-queen.service > /etc/systemd/system/antfarm-queen$id.service
-    if [ -d /etc/systemd/system/antfarm-queen.service.d ]; then cp -r /etc/systemd/system/antfarm-queen{,$id}.service.d; fi
+    if [ -d /etc/systemd/system/antfarm-queen.service.d ]; then cp -R /etc/systemd/system/antfarm-queen{,$id}.service.d; fi
   done
   systemctl daemon-reload
   systemctl start antfarm-queen{,2,3}

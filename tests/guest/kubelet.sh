@@ -98,8 +98,8 @@ guest build
 build_images
 collect_python
 for program in "${programs[@]}"; do cp "$(command -v "$program")" "$files/bin"; done
-cp -r --dereference "$repository/deploy/helm" "$files/deploy"
-cp -r "$here"/{common.sh,kubelet} "$files"
+cp -R --dereference "$repository/deploy/helm" "$files/deploy"
+cp -R "$here"/{common.sh,kubelet} "$files"
 guest boot 4G
 guest put "$files"
 echo "-- prepared in $SECONDS s"

@@ -45,7 +45,7 @@ package() {
 }
 
 mkdir "$scratch"/{files,source}
-cp -r "$here"/{common.sh,checks} "$repository/deploy/Dockerfile" "$scratch/files"
+cp -R "$here"/{common.sh,checks} "$repository/deploy/Dockerfile" "$scratch/files"
 package "$repository" "$binary" current
 if [ -n "$previous" ]; then
   version=$("$previous" --version | cut -d ' ' -f 2)

@@ -27,6 +27,8 @@ use exit::Exit;
 #[cfg(not(test))] // fuzz tests install their own allocator to measure memory use
 #[global_allocator]
 static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
+#[cfg(test)] // otherwise `cargo test` reports the dependency as unused
+use tikv_jemallocator as _;
 
 fn main() -> ExitCode {
     if commands::keeper::is_sentry() {

@@ -17,11 +17,11 @@ pub fn binary() -> &'static Path {
 
 /// Builds the binary. Returns `None` if that fails; cargo has then printed the errors.
 fn build() -> Option<PathBuf> {
-    // Tests run as TARGET/PROFILE/{deps,examples}/NAME-HASH, other programs as TARGET/PROFILE/NAME.
+    // Tests run as a program below TARGET/PROFILE/build, at a depth that is up to Cargo. Other programs run as
+    // TARGET/PROFILE/NAME.
     let program = std::env::current_exe().expect("a process knows its program");
-    let mut folders =
-        program.ancestors().skip(1).skip_while(|folder| folder.ends_with("deps") || folder.ends_with("examples"));
-    let profile_folder = folders.next().expect("an executable is in the directory of its profile");
+    let profile_folder = program.ancestors().find(|folder| folder.join("build").is_dir());
+    let profile_folder = profile_folder.expect("an executable is in the directory of its profile");
     let profile = match profile_folder.file_name().and_then(|name| name.to_str()) {
         Some("debug") | None => "dev",
         Some(profile) => profile,

@@ -294,13 +294,15 @@ impl Transport {
         let mut request = Request::builder().method(ask.method.clone()).uri(target).header(header::HOST, host);
         request = request.header(header::USER_AGENT, concat!("antfarm/", env!("CARGO_PKG_VERSION")));
         if let Some(token) = &self.token {
-            request = request.header(header::AUTHORIZATION, format!("Bearer {}", token.expose()));
+            // As text, the header would have to be ASCII. A token pasted with typographic quotes must reach a queen, which
+            // says what is wrong with it.
+            request = request.header(header::AUTHORIZATION, format!("Bearer {}", token.expose()).into_bytes());
         }
         if let Some((_, kind)) = &ask.body {
             request = request.header(header::CONTENT_TYPE, *kind);
         }
         for (name, value) in &ask.headers {
-            request = request.header(*name, value);
+            request = request.header(*name, value.as_bytes());
         }
         let body = ask.body.as_ref().map_or_default(|(body, _)| body.clone());
         request.body(Full::new(body)).map_err(|error| NoAnswer::not_sent(&error))

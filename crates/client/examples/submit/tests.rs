@@ -50,6 +50,7 @@ fn check_against_a_cluster() {
     assert!(printed.contains("hello succeeded: \"world\"\n"), "{printed}");
     for (name, value, error) in [
         ("ANTFARM_TOKEN", "wrong", "set ANTFARM_TOKEN to a valid one"),
+        ("ANTFARM_TOKEN", "“pasted”", "set ANTFARM_TOKEN to a valid one"),
         ("ANTFARM_CA", "", "is empty; name a file, or unset ANTFARM_CA"),
         ("ANTFARM_CA", "missing.pem", "missing.pem"),
         ("ANTFARM_SERVER", "nowhere", "is not a queen address"),

@@ -170,9 +170,8 @@ mod tests {
     #[test]
     fn a_request_must_have_exactly_one_well_formed_bearer_token() {
         let read = |values: &[&str]| {
-            bearer_token_hash(
-                &values.iter().map(|value| (header::AUTHORIZATION, value.parse().expect("a value"))).collect(),
-            )
+            let values = values.iter().map(|value| value.as_bytes().try_into().expect("a value"));
+            bearer_token_hash(&values.map(|value| (header::AUTHORIZATION, value)).collect())
         };
         for valid in ["Bearer abc", "bearer  abc "] {
             assert_eq!(read(&[valid]), Ok(TokenHash::of(b"abc")));

@@ -1,4 +1,7 @@
 //! Configures the cron parser to give expressions the meaning that they have in Vixie cron.
+//!
+//! `croner` is pinned, because schedules are stored as text and must have the same times on queens of every version.
+//! Its releases after 5.1.0 drop Sunday from a day of week such as `1/2`, and change which forms with `L` they accept.
 
 use croner::parser::{CronParser, FixedTimeRule};
 use croner::{Cron, CronError};

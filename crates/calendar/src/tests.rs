@@ -187,6 +187,21 @@ fn full_names_and_ranges_that_wrap_have_the_times_of_their_basic_spelling() {
 }
 
 #[test]
+fn a_day_of_week_keeps_the_meaning_that_it_has_in_0_2_0() {
+    let calendar = |weekday| Calendar::new(&cron(&format!("0 0 * * {weekday}")), "UTC");
+    let times = |weekday| calendar(weekday).expect(weekday).times_after(WallTime(0)).take(20).collect::<Vec<_>>();
+    for (written, meant) in
+        [("5/2", "5,0"), ("mon/2", "1,3,5,0"), ("5/2#L", "5#L,0#L"), ("fril", "5#L"), ("5LL", "5#L"), ("5#2L", "5#L")]
+    {
+        assert_eq!(times(written), times(meant), "{written}");
+    }
+    // A queen of 0.2.0 could not read these.
+    for written in ["5-6L", "1-5/2L"] {
+        assert!(calendar(written).is_err(), "{written}");
+    }
+}
+
+#[test]
 fn a_timing_or_zone_that_is_probably_not_meant_gets_a_suggestion() {
     let expressions = [
         "0 0 12 ? * 2",

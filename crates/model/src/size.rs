@@ -26,11 +26,12 @@ impl FromStr for Size {
 
     fn from_str(text: &str) -> Result<Self, InvalidSize> {
         let invalid = || InvalidSize(text.chars().take(LONGEST_TEXT).collect());
-        if text.len() > LONGEST_TEXT || ["", "k", "m", "g", "t", "p", "e"].contains(&&*split(text).1.to_lowercase()) {
+        let (number, unit) = split(text);
+        if text.len() > LONGEST_TEXT || ["", "k", "m", "g", "t", "p", "e"].contains(&&*unit.to_lowercase()) {
             return Err(invalid());
         }
         // The `bytesize` parser saturates on overflow, so treat `u64::MAX` as an error.
-        let size = text.trim().parse().ok().filter(|size: &ByteSize| size.0 < u64::MAX);
+        let size = [number, unit].concat().parse().ok().filter(|size: &ByteSize| size.0 < u64::MAX);
         size.map(|size| Self(size.0)).ok_or_else(invalid)
     }
 }
@@ -118,6 +119,13 @@ mod tests {
             [("64MB", 64_000_000), ("64 mib", 64 << 20), ("64Mi", 64 << 20), ("1.5GiB", 3 << 29), ("2TiB", 2 << 40)];
         for (text, bytes) in sizes {
             assert_eq!(text.parse(), Ok(Size(bytes)), "{text}");
+        }
+    }
+
+    #[test]
+    fn a_decimal_fraction_is_exact_and_any_space_may_precede_the_unit() {
+        for text in ["4.1GB", "4.1\tGB", "4.1\u{a0}GB"] {
+            assert_eq!(text.parse(), Ok(Size(4_100_000_000)), "{text}");
         }
     }
 

@@ -216,6 +216,15 @@ impl<'de> Visitor<'de> for Key {
 mod tests {
     use super::*;
 
+    /// Replicas of all versions must agree on this, and serde_json 1.0.157 refuses such a value.
+    #[test]
+    fn a_key_that_serde_json_uses_internally_is_ordinary_data() {
+        let item = r#"{"$serde_json::private::RawValue":"1"}"#;
+        let json = format!(r#"{{"list":[{item}]}}"#);
+        assert_eq!(find(&json, "/list/0"), Some(item));
+        assert_eq!(find(&json, "/list"), Some(&*format!("[{item}]")));
+    }
+
     #[test]
     fn the_rfc_6901_examples_select_the_expected_values() {
         let json = r#"{"foo": ["bar", "baz"], "": 0, "a/b": 1, "c%d": 2, "e^f": 3, "g|h": 4, "i\\j": 5, "k\"l": 6, " ": 7, "m~n": 8}"#;

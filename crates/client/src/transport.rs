@@ -294,8 +294,8 @@ impl Transport {
         let mut request = Request::builder().method(ask.method.clone()).uri(target).header(header::HOST, host);
         request = request.header(header::USER_AGENT, concat!("antfarm/", env!("CARGO_PKG_VERSION")));
         if let Some(token) = &self.token {
-            // As text, the header would have to be ASCII. A token pasted with typographic quotes must reach a queen, which
-            // says what is wrong with it.
+            // As text, the header would have to be ASCII. A token pasted with typographic quotes must reach a queen,
+            // which says what is wrong with it.
             request = request.header(header::AUTHORIZATION, format!("Bearer {}", token.expose()).into_bytes());
         }
         if let Some((_, kind)) = &ask.body {

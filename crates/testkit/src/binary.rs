@@ -17,7 +17,7 @@ pub fn binary() -> &'static Path {
 
 /// Builds the binary. Returns `None` if that fails; cargo has then printed the errors.
 fn build() -> Option<PathBuf> {
-    // Tests run as a program below TARGET/PROFILE/build, at a depth that is up to Cargo. Other programs run as
+    // Tests run from below TARGET/PROFILE/build, at a depth that is up to Cargo. Other programs run as
     // TARGET/PROFILE/NAME.
     let program = std::env::current_exe().expect("a process knows its program");
     let profile_folder = program.ancestors().find(|folder| folder.join("build").is_dir());

@@ -73,8 +73,7 @@ fn read_with(text: &str, bounds: Bounds, options: Options) -> Result<Parsed<'_>,
         let (event, span) = reader.next()?;
         if found.as_ref().is_none_or(|tree| tree.value == Value::Null) {
             found = Some(reader.node(event, &span, &Path::Root, 0)?);
-        } else if !matches!(&event, Event::Scalar { value, style, .. } if style.is_plain() && yaml_scalar::is_null(value))
-        {
+        } else if !event.scalar().is_some_and(|(text, style)| style.is_plain() && yaml_scalar::is_null(text)) {
             let message = "a second YAML document begins here; only one is accepted";
             return Err(ParseError::Syntax(bounds::at(start(&document), message.to_owned())));
         }

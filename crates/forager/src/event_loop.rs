@@ -140,7 +140,7 @@ impl EventLoop {
     }
 
     async fn iterate(&mut self, inboxes: &mut Inboxes) -> Result<(), StorageError> {
-        while !self.shutdown.is_finished(self.attempts.table(), self.env.monotonic()) {
+        while !self.shutdown.is_finished(self.attempts.table(), &self.cluster, self.env.monotonic()) {
             let input = inboxes.next(self.next_timer_in()).await;
             let backlog = inboxes.lengths();
             self.attempts.begin_iteration();

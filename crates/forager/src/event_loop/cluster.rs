@@ -91,6 +91,11 @@ impl Cluster {
         &self.identity
     }
 
+    /// Whether a leader may be registering this process. Every session begins with a hello.
+    pub(super) fn awaits_incarnation(&self) -> bool {
+        self.identity.incarnation().is_none() && self.sessions.len() > 0
+    }
+
     pub(super) fn stale_messages(&self) -> u64 {
         self.stale_messages
     }

@@ -9,7 +9,8 @@ use super::attempts::Attempts;
 use super::cluster::Cluster;
 use super::table::AttemptTable;
 
-/// How long a drained forager waits for its last reports to be confirmed. The journal keeps them in any case.
+/// How long an exiting forager waits for the leader: after a drain to confirm its last reports, which the journal keeps
+/// in any case, and in a handover to answer its registration.
 const CONFIRMATION_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// A shutdown request from the forager's handle. Each variant overrides those listed before it.
@@ -28,7 +29,7 @@ pub(crate) enum ShutdownRequest {
 pub(super) struct Shutdown {
     /// The shutdown request in effect. `None` while the forager accepts work.
     request: Option<ShutdownRequest>,
-    /// When a drained forager stops waiting for confirmations, on the monotonic clock.
+    /// When the forager stops waiting for the leader, on the monotonic clock.
     give_up_at: Option<Duration>,
 }
 
@@ -76,16 +77,21 @@ impl Shutdown {
     }
 
     /// Whether the event loop may exit.
-    pub(super) fn is_finished(&mut self, table: &AttemptTable, monotonic: Duration) -> bool {
+    pub(super) fn is_finished(&mut self, table: &AttemptTable, cluster: &Cluster, monotonic: Duration) -> bool {
         match self.request {
             None => false,
-            Some(ShutdownRequest::HandOver) => table.running().all(|(_, running)| running.outlives_forager()),
+            Some(ShutdownRequest::HandOver) if !table.running().all(|(_, running)| running.outlives_forager()) => false,
+            // The next process proves its claim to the name with the incarnation in the journal. If the leader has
+            // assigned a newer one, that process is refused until the lease ends, which stops the guarded programs.
+            Some(ShutdownRequest::HandOver) => !cluster.awaits_incarnation() || self.has_waited(monotonic),
             Some(ShutdownRequest::Stop) => table.running().all(|(_, running)| running.is_uploading()),
             Some(ShutdownRequest::Drain) if table.running_count() > 0 => false,
-            Some(ShutdownRequest::Drain) => {
-                let give_up_at = *self.give_up_at.get_or_insert(monotonic + CONFIRMATION_TIMEOUT);
-                table.ended_count() == 0 || monotonic >= give_up_at
-            }
+            Some(ShutdownRequest::Drain) => table.ended_count() == 0 || self.has_waited(monotonic),
         }
+    }
+
+    /// Starts the wait for the leader if it has not begun, and returns whether it is over.
+    fn has_waited(&mut self, monotonic: Duration) -> bool {
+        monotonic >= *self.give_up_at.get_or_insert(monotonic + CONFIRMATION_TIMEOUT)
     }
 }

@@ -1,6 +1,7 @@
 //! Tests of draining, stopping and handing over a forager.
 
-use antfarm_protocol::{Accept, ForagerMessage, QueenMessage, Reject, RejectReason, Returned};
+use antfarm_model::{Epoch, Incarnation};
+use antfarm_protocol::{Accept, ForagerMessage, QueenMessage, Reject, RejectReason, Returned, Welcome};
 
 use crate::queen::{
     Fixture, Queen, assign, attempt, confirmed, interrupted, is_alive, pid_in, start, succeeded, wait_for_status,
@@ -76,4 +77,28 @@ async fn a_handover_to_the_next_forager_process_keeps_programs_running_but_inter
     session.send([confirmed(4, &[10, 11])]).await;
     forager.wait().await.expect("it was drained");
     assert!(!fixture.has_keeper(), "a drained forager shuts its keeper down");
+}
+
+#[tokio::test]
+async fn a_handover_waits_for_a_pending_registration_but_not_forever() {
+    for incarnation in [Some(Incarnation(3)), None] {
+        let (fixture, mut queen) = (Fixture::new(), Queen::new(1).await);
+        let forager = start(fixture.config(&[&queen])).await;
+        let mut session = queen.greeted().await;
+        let leading = Welcome { epoch: Some(Epoch(3)), leading: true, ..session.welcome() };
+        session.send([leading.clone()]).await;
+        assert!(!session.hello().await.draining);
+        forager.hand_over();
+        assert!(session.hello().await.draining);
+        if incarnation.is_some() {
+            session.send([Welcome { incarnation, ..leading }]).await;
+        }
+        forager.wait().await.expect("it was asked to hand over");
+
+        let mut queen = Queen::new(1).await;
+        let forager = start(fixture.config(&[&queen])).await;
+        assert_eq!(queen.session().await.hello().await.former, incarnation);
+        forager.stop();
+        forager.wait().await.expect("it was asked to stop");
+    }
 }

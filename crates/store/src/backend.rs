@@ -50,6 +50,12 @@ pub trait Backend: Send + Sync + 'static {
         self.put(key, bytes)
     }
 
+    /// Like [`Self::put`], for a marker that puts the store into use. No other write may create a store.
+    #[doc(hidden)]
+    fn put_first<'a>(&'a self, key: &'a str, bytes: Bytes) -> BoxFuture<'a, Result<(), BackendError>> {
+        self.put(key, bytes)
+    }
+
     /// Like [`Self::put`], for an object that need not fit in memory. On S3, all parts but the last must have one size of
     /// at least 5 MiB. The store cannot repeat this call, so a backend repeats each part by itself.
     ///

@@ -63,7 +63,7 @@ pub(crate) fn child(prefix: &str, name: &str) -> String {
     if prefix.is_empty() { name.to_owned() } else { format!("{prefix}/{name}") }
 }
 
-pub(crate) fn is_marker(key: &str) -> bool {
+fn is_marker(key: &str) -> bool {
     key.split('/').nth(1) == Some("markers")
 }
 

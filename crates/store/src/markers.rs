@@ -5,7 +5,7 @@
 use antfarm_model::{Fence, StoreMarker};
 use bytes::Bytes;
 
-use crate::{Store, StoreError, keys};
+use crate::{BackendError, Store, StoreError, keys};
 
 const MAX_MARKER_BYTES: u64 = 64;
 
@@ -24,6 +24,16 @@ pub enum Identity {
 }
 
 impl Identity {
+    fn of(found: &[StoreMarker], expected: StoreMarker) -> Self {
+        if found.iter().any(|one| *one == expected || one.supersedes(expected)) {
+            Self::Live
+        } else if found.is_empty() {
+            Self::Other
+        } else {
+            Self::Copy
+        }
+    }
+
     /// Why a store that is not live is not used, as the rest of a sentence about it.
     pub const fn flaw(self) -> Option<&'static str> {
         match self {
@@ -37,13 +47,13 @@ impl Identity {
 impl Store {
     /// Writes a marker. This also creates the directory of a file store.
     pub async fn write_marker(&self, marker: StoreMarker) -> Result<(), StoreError> {
-        self.put(&keys::marker(marker), Bytes::from_static(HEADER.as_bytes())).await
+        self.put_first(&keys::marker(marker), Bytes::from_static(HEADER.as_bytes())).await
     }
 
     /// Writes the first marker of a store that may lack the outputs of attempts up to this fence.
     #[doc(hidden)]
     pub async fn write_first_marker(&self, marker: StoreMarker, complete_after: Fence) -> Result<(), StoreError> {
-        self.put(&keys::marker(marker.first()), format!("{HEADER}{}\n", complete_after.0).into()).await
+        self.put_first(&keys::marker(marker.first()), first_marker_text(complete_after)).await
     }
 
     /// The fence after which this store must have all outputs. `None` if the first marker is missing, as in a store
@@ -66,27 +76,25 @@ impl Store {
         if self.has_marker(marker).await? {
             return Ok(Identity::Live);
         }
-        let found = self.markers(marker).await?;
-        Ok(if found.iter().any(|one| *one == marker || one.supersedes(marker)) {
-            Identity::Live
-        } else if found.is_empty() {
-            Identity::Other
-        } else {
-            Identity::Copy
-        })
+        Ok(Identity::of(&self.markers(marker).await?, marker))
     }
 
     /// Writes the renewal of a committed marker, and deletes those before it. `complete_after` goes into the first
     /// marker, if that is missing.
+    ///
+    /// It fails unless the store is still the live one. A renewal would make an empty mount point or a copy pass for it.
     #[doc(hidden)]
     pub async fn renew_marker(&self, marker: StoreMarker, complete_after: Fence) -> Result<(), StoreError> {
         let found = self.markers(marker).await?;
+        if let Some(flaw) = Identity::of(&found, marker).flaw() {
+            return Err(self.error("write to", BackendError::new(format_args!("it {flaw}"))));
+        }
         let superseded = found.iter().copied().filter(|one| *one != one.first() && marker.supersedes(*one));
         self.delete(&superseded.map(keys::marker).collect::<Vec<_>>()).await?;
         if !found.contains(&marker.first()) {
-            self.write_first_marker(marker, complete_after).await?;
+            self.put(&keys::marker(marker.first()), first_marker_text(complete_after)).await?;
         }
-        self.write_marker(marker.renewed()).await
+        self.put(&keys::marker(marker.renewed()), Bytes::from_static(HEADER.as_bytes())).await
     }
 
     /// The stored markers that differ from this one only by renewals.
@@ -95,6 +103,10 @@ impl Store {
         let all = listed.iter().filter_map(|(name, _)| Some(StoreMarker { id: keys::number(name)?, ..marker }));
         Ok(all.filter(|one| one.is_same_store(marker)).collect())
     }
+}
+
+fn first_marker_text(complete_after: Fence) -> Bytes {
+    format!("{HEADER}{}\n", complete_after.0).into()
 }
 
 #[cfg(test)]
@@ -126,5 +138,17 @@ mod tests {
             }
         }
         assert_eq!((store.complete_after(marker).await, backend.keys().len()), (Ok(Some(Fence(7))), 3));
+    }
+
+    #[tokio::test]
+    async fn a_renewal_writes_nothing_to_another_store_or_to_a_copy() {
+        let backend = MemoryBackend::default();
+        let store = Store::with_backend(Arc::new(backend.clone()), "memory", env());
+        let first = StoreMarker { namespace: Namespace([1, 2]), id: 3 };
+        let refusal = async || store.renew_marker(first.renewed(), Fence(7)).await.expect_err("it is not live");
+        assert!(refusal().await.to_string().ends_with("it does not have the cluster's marker"));
+        store.write_marker(first).await.expect("it is available");
+        assert!(refusal().await.to_string().ends_with("it is an outdated copy of the cluster's store"));
+        assert_eq!(backend.keys(), [keys::marker(first)]);
     }
 }

@@ -89,6 +89,10 @@ impl Store {
         self.record_write(self.request(Operation::Put, || self.backend.put_uncached(key, bytes.clone())).await)
     }
 
+    pub(crate) async fn put_first(&self, key: &str, bytes: Bytes) -> Result<(), StoreError> {
+        self.record_write(self.request(Operation::Put, || self.backend.put_first(key, bytes.clone())).await)
+    }
+
     /// Counts as one request, however many parts there are.
     pub(crate) async fn put_parts(&self, key: &str, parts: BoxStream<'_, Bytes>) -> Result<(), StoreError> {
         let result = self.observe(Operation::Put, self.backend.put_parts(key, parts)).await;

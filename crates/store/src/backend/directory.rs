@@ -121,20 +121,35 @@ impl DirectoryBackend {
         self.env.blocking(open).await.map_err(BackendError::new)?.transpose().map_err(|error| adapter::describe(&error))
     }
 
-    async fn write(&self, key: &str, bytes: Bytes, pages: Pages) -> Result<(), BackendError> {
+    /// `prepare` checks or creates the root first.
+    async fn write(
+        &self,
+        prepare: fn(&Path) -> io::Result<()>,
+        key: &str,
+        bytes: Bytes,
+        pages: Pages,
+    ) -> Result<(), BackendError> {
         let (key, durable) = (adapter::path(key)?, Arc::clone(&self.durable));
         let limit = REQUEST_TIMEOUT + write_allowance(&bytes);
-        self.call(limit, move |root| object::write(root, key.as_ref(), &bytes, pages, &durable)).await
+        let write = move |root: &Path| {
+            prepare(root)?;
+            object::write(root, key.as_ref(), &bytes, pages, &durable)
+        };
+        self.call(limit, write).await
     }
 }
 
 impl Backend for DirectoryBackend {
     fn put<'a>(&'a self, key: &'a str, bytes: Bytes) -> BoxFuture<'a, Result<(), BackendError>> {
-        Box::pin(self.write(key, bytes, Pages::Keep))
+        Box::pin(self.write(check_in_use, key, bytes, Pages::Keep))
+    }
+
+    fn put_first<'a>(&'a self, key: &'a str, bytes: Bytes) -> BoxFuture<'a, Result<(), BackendError>> {
+        Box::pin(self.write(create_root, key, bytes, Pages::Keep))
     }
 
     fn put_uncached<'a>(&'a self, key: &'a str, bytes: Bytes) -> BoxFuture<'a, Result<(), BackendError>> {
-        Box::pin(self.write(key, bytes, Pages::Release))
+        Box::pin(self.write(check_in_use, key, bytes, Pages::Release))
     }
 
     fn put_parts<'a>(&'a self, key: &'a str, parts: BoxStream<'a, Bytes>) -> BoxFuture<'a, Result<(), BackendError>> {
@@ -182,15 +197,22 @@ impl Backend for DirectoryBackend {
     }
 }
 
-/// Lets only a marker be the first object, so that the mount point of an unmounted share never swallows an upload.
-fn check_in_use(root: &Path, key: &str) -> io::Result<()> {
-    // Its directories get the owner's permissions on each write, which would undo a `chmod -R a-w`.
+/// A write gives its directories the owner's permissions, which would undo a `chmod -R a-w`.
+fn check_writable(root: &Path) -> io::Result<()> {
     if mode(root).is_ok_and(|mode| mode & 0o222 == 0) {
         return Err(io::Error::other("the directory is read-only"));
     }
-    if keys::is_marker(key) {
-        return fs::create_dir_all(root);
-    }
+    Ok(())
+}
+
+fn create_root(root: &Path) -> io::Result<()> {
+    check_writable(root)?;
+    fs::create_dir_all(root)
+}
+
+/// Refuses a root without objects, so that the mount point of an unmounted share never swallows a write.
+fn check_in_use(root: &Path) -> io::Result<()> {
+    check_writable(root)?;
     let is_namespace = |entry: fs::DirEntry| entry.file_name().to_string_lossy().parse::<Namespace>().is_ok();
     if fs::read_dir(root)?.flatten().any(is_namespace) {
         Ok(())

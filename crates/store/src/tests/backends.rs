@@ -100,8 +100,13 @@ async fn names_that_antfarm_does_not_write_are_ignored() -> Result<(), crate::St
 }
 
 #[tokio::test]
-async fn an_empty_mount_point_receives_no_object_but_a_marker() {
+async fn an_empty_mount_point_receives_no_object_but_a_first_marker() {
     let root = directory();
+    for path in [root.path(), &root.path().join("missing")] {
+        // The share may also go away between a renewal's listing and its write.
+        file_store(path).renew_marker(MARKER, Fence(1)).await.expect_err("it has no marker");
+        file_store(path).put(&keys::marker(MARKER.renewed()), "x".into()).await.expect_err("it has no marker");
+    }
     let error = file_store(root.path()).put_log(key(1), "x".into()).await.expect_err("it has no marker");
     assert!(error.to_string().contains("check that it is mounted"), "{error}");
     file_store(&root.path().join("missing")).put_log(key(1), "x".into()).await.expect_err("it does not exist");

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use bytes::Bytes;
 use rustix::fs::{Advice, fadvise};
 
-use super::{Durable, FILE_BITS, check_in_use, create_parents, mode, set_mode, sync_parents};
+use super::{Durable, FILE_BITS, create_parents, mode, set_mode, sync_parents};
 use crate::keys;
 use crate::pool::Pool;
 
@@ -44,7 +44,6 @@ pub(super) fn read(path: &Path, range: Range<u64>, pool: &Pool) -> io::Result<Op
 
 /// Creates or replaces an object atomically, and syncs it if it must be durable.
 pub(super) fn write(root: &Path, key: &str, bytes: &[u8], pages: Pages, durable: &Durable) -> io::Result<()> {
-    check_in_use(root, key)?;
     create_parents(root, key)?;
     let (mut file, unfinished) = create_unfinished(root, key)?;
     let finish = || {

@@ -27,7 +27,7 @@ impl DirectoryBackend {
     async fn append_and_rename(&self, key: &str, mut parts: BoxStream<'_, Bytes>) -> Result<(), BackendError> {
         let partial = partial_key(key);
         let create = move |root: &Path| {
-            check_in_use(root, &partial)?;
+            check_in_use(root)?;
             create_parents(root, &partial)?;
             let file = File::create(root.join(&partial))?;
             set_mode(&root.join(partial), mode(root)? & FILE_BITS).map(|()| file)

@@ -35,6 +35,8 @@ pub struct Client {
     scheme: &'static str,
     pub(crate) servers: Arc<[String]>,
     pub(crate) timeout: Duration,
+    /// Whether a request lasts for its whole timeout even if the queens report that they have no quorum.
+    pub(crate) waits_for_quorum: bool,
     /// The index in `servers` of the queen to try first. This is the leader named in the last response, if `servers`
     /// has it, and otherwise the queen that responded last.
     preferred: Arc<AtomicUsize>,
@@ -73,7 +75,21 @@ impl Client {
         if servers.is_empty() {
             return Err(ClientError::NoServer);
         }
-        Ok(Self { transport, scheme, servers: servers.into(), timeout, preferred: Arc::default() })
+        Ok(Self {
+            transport,
+            scheme,
+            servers: servers.into(),
+            timeout,
+            waits_for_quorum: false,
+            preferred: Arc::default(),
+        })
+    }
+
+    /// Makes each request wait for a lost quorum until the timeout, instead of failing after a few seconds.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn waiting_for_quorum(self) -> Self {
+        Self { waits_for_quorum: true, ..self }
     }
 
     /// The URL scheme of the queens: `http://` or `https://`.

@@ -44,6 +44,7 @@ pub(crate) struct Search<'a> {
     ask: &'a Ask,
     copies: Copies,
     within: Duration,
+    waits_for_quorum: bool,
     deadline: Instant,
     /// Whether the deadline has already been extended once for a long upload.
     was_extended: bool,
@@ -68,6 +69,7 @@ impl<'a> Search<'a> {
             ask,
             copies,
             within: client.timeout,
+            waits_for_quorum: client.waits_for_quorum,
             deadline,
             refusal: None,
             was_extended: false,
@@ -227,7 +229,7 @@ impl<'a> Search<'a> {
         match problem.problem_type() {
             kind @ (ProblemType::NoQuorum | ProblemType::OutcomeUnknown) => {
                 let first = *self.first_no_quorum.get_or_insert_with(Instant::now);
-                if kind == ProblemType::NoQuorum {
+                if kind == ProblemType::NoQuorum && !self.waits_for_quorum {
                     self.no_quorum_until.get_or_insert(first + AFTER_NO_QUORUM.max(took));
                 }
                 self.may_have_arrived |=
@@ -342,6 +344,17 @@ mod tests {
             let answer = client.ask(&Ask::change(hyper::Method::POST, "/")).await.expect("b leads by its third try");
             assert_eq!((answer.server.as_str(), began.elapsed()), ("b:1", 3 * HEDGE_DELAY));
         }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn only_a_client_that_waits_for_a_quorum_outlasts_five_seconds_without_one() {
+        let client = || {
+            let no_quorum = |mock: MockQueens, _| mock.respond("a:1", MockResponse::problem(ProblemType::NoQuorum));
+            (0..50).fold(MockQueens::default(), no_quorum).respond("a:1", MockResponse::new(200, "", "")).client()
+        };
+        let result = client().ask(&Ask::read("/")).await;
+        assert!(matches!(result, Err(ClientError::NoLeader(_))), "{result:?}");
+        client().waiting_for_quorum().ask(&Ask::read("/")).await.expect("the quorum returns within the timeout");
     }
 
     #[tokio::test(start_paused = true)]

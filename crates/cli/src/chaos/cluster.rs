@@ -93,7 +93,7 @@ impl Cluster {
         // The programs under test may keep the machine too busy for an election.
         let global = &Global { timeout: global.timeout.max(REQUEST_TIMEOUT), ..global.clone() };
         let queens = layout.urls().into_iter().map(|url| connection::client(&layout.credentials(global), &[url]));
-        let (queens, client) = (queens.collect::<anyhow::Result<_>>()?, layout.client(global)?);
+        let (queens, client) = (queens.collect::<anyhow::Result<_>>()?, layout.client(global)?.waiting_for_quorum());
         let groups = [
             Group::start(specs.foragers.clone(), true, supervision)?,
             Group::start(specs.queens.clone(), true, supervision)?,
@@ -137,6 +137,7 @@ impl Cluster {
             fs::rename(&store, &away)?;
             let _undo = Undo(|| drop(fs::rename(&away, &store)));
             let (view, ()) = tokio::join!(self.client.check_store(), sleep(OUTAGE));
+            fs::rename(&away, &store).context("the store could not be put back")?;
             ensure!(view?.status() != StoreStatus::Same, "the leader did not notice that the store was away");
             return Ok(format!("the store was unreachable for {} s when {instance} started", OUTAGE.as_secs()));
         }

@@ -181,14 +181,10 @@ impl Finished {
     /// Asserts that the command exited with this status.
     #[must_use]
     pub fn exits(self, code: i32) -> Self {
-        assert_eq!(
-            self.code,
-            Some(code),
-            "the exit status of `antfarm {}`\n{}\n{}",
-            self.shown,
-            self.stdout,
-            self.stderr
-        );
+        // The likely cause comes first, because a CI log may keep only a few lines.
+        let Self { code: actual, shown, stdout, stderr, .. } = &self;
+        let last = stderr.lines().next_back().unwrap_or_default();
+        assert!(*actual == Some(code), "status {actual:?}, not {code}: {last}\n`antfarm {shown}`\n{stdout}\n{stderr}");
         self
     }
 

@@ -201,9 +201,18 @@ impl AsyncWrite for Gated<Stream> {
 
 type Reply<'a, T> = BoxFuture<'a, Result<T, BackendError>>;
 
+#[warn(clippy::missing_trait_methods, reason = "a default would bypass the wrapped backend's own method")]
 impl Backend for Gated<Arc<dyn Backend>> {
     fn put<'a>(&'a self, key: &'a str, bytes: Bytes) -> Reply<'a, ()> {
         Box::pin(self.gate.pass(self.inner.put(key, bytes)))
+    }
+
+    fn put_uncached<'a>(&'a self, key: &'a str, bytes: Bytes) -> Reply<'a, ()> {
+        Box::pin(self.gate.pass(self.inner.put_uncached(key, bytes)))
+    }
+
+    fn put_first<'a>(&'a self, key: &'a str, bytes: Bytes) -> Reply<'a, ()> {
+        Box::pin(self.gate.pass(self.inner.put_first(key, bytes)))
     }
 
     fn put_parts<'a>(&'a self, key: &'a str, parts: BoxStream<'a, Bytes>) -> Reply<'a, ()> {

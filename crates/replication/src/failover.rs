@@ -131,6 +131,8 @@ impl Failover {
                 Some((member, report)) = self.received_reports.recv() => {
                     let last = report.last.map(Into::into);
                     self.election.record_report(member.0, report.vote.into(), last, self.context.env.monotonic());
+                    // This member's own report may have expired, and the peer may need it for a quorum.
+                    silence = *silences.borrow();
                 }
                 changed = links.changed() => if changed.is_err() { return },
                 Ok(()) = silences.changed() => silence = *silences.borrow_and_update(),
@@ -158,7 +160,7 @@ impl Failover {
         }
     }
 
-    /// Records a newly unresponsive leader as failed, and withdraws the failure report when the leader responds.
+    /// Records an unresponsive leader as failed, and withdraws the failure report when the leader responds.
     fn track_silence(&mut self, view: &View, found: Option<Silence>) {
         let holds = |silence: &Silence| view.leader() == Some(silence.leader.0) && silence.continues(&self.context);
         if self.silence.take_if(|silence| !holds(silence)).is_some() {
@@ -167,8 +169,9 @@ impl Failover {
         if let Some(silence) = found.filter(holds)
             && !self.election.has_detected_failure(view.vote)
         {
-            tracing::info!(leader = %silence.leader, term = view.vote.leader_id.term, "the leader is not responding");
-            self.silence = Some(silence);
+            if self.silence.replace(silence).is_none() {
+                tracing::info!(leader = %silence.leader, term = view.vote.leader_id.term, "the leader is not responding");
+            }
             self.election.record_silent_leader(view.vote);
         }
     }

@@ -17,7 +17,7 @@ use std::time::Duration;
 
 use antfarm_client::api::Operation;
 use antfarm_model::FeatureLevel;
-use anyhow::{Context as _, anyhow, ensure};
+use anyhow::{Context as _, bail, ensure};
 use futures_util::future::join_all;
 use tokio::time::sleep;
 
@@ -27,7 +27,7 @@ use self::search::{Action, Call, Outcome};
 use super::features::Feature;
 use super::harness::{Harness, TIMEOUT};
 use super::plan::Plan;
-use super::run::{await_ready, run_script};
+use super::run::{await_ready, run_script, trace_until};
 use crate::checkers::Violation;
 use crate::random::Random;
 
@@ -48,7 +48,7 @@ struct Conditions {
 type Histories = BTreeMap<Subject, Vec<Call>>;
 
 pub(crate) fn run_seed(seed: u64) -> Result<(), Violation> {
-    check(seed).map(drop)
+    check(seed, &mut String::new()).map(drop)
 }
 
 /// Runs these seeds. Fails on a violation, or if a route never succeeded in six or more seeds.
@@ -56,7 +56,12 @@ pub(crate) fn run_seeds(seeds: Range<u64>) -> anyhow::Result<()> {
     let mut changes = Vec::new();
     for seed in seeds.clone() {
         let replay = format!("replay: cargo run --release -p chaos -- requests --from {seed} --seeds 1");
-        let histories = check(seed).map_err(|violation| anyhow!("seed {seed}: {violation}\n{replay}"))?;
+        let mut trace = String::new();
+        let histories = check(seed, &mut trace).or_else(|violation| {
+            let path = std::env::temp_dir().join(format!("antfarm-requests-{seed}.trace"));
+            std::fs::write(&path, trace)?;
+            bail!("seed {seed}: {violation}\ntrace: {}\n{replay}", path.display())
+        })?;
         changes.extend(histories.into_values().flatten().filter_map(|call| match call.action {
             Action::Change(change, outcome) => Some((change.operation, outcome)),
             Action::Read(_) => None,
@@ -74,7 +79,8 @@ fn routes() -> impl Iterator<Item = Operation> {
     Operation::ALL.iter().copied().filter(|operation| operation.takes_request_key())
 }
 
-fn check(seed: u64) -> Result<Histories, Violation> {
+/// Also puts the run's trace into `trace`.
+fn check(seed: u64, trace: &mut String) -> Result<Histories, Violation> {
     let level = if seed % 3 == 2 { FeatureLevel::V2 } else { FeatureLevel::LATEST };
     let conditions = Conditions { level, duplicates: seed.is_multiple_of(3), crashes: seed % 2 == 1 };
     let plan = Plan::with_fixed_settings(seed);
@@ -84,7 +90,9 @@ fn check(seed: u64) -> Result<Histories, Violation> {
         histories = run(harness, plan, conditions).await?;
         Ok(())
     });
-    result.map_err(|error| Violation::new("P0 no crash", format!("{error:#}")))?;
+    let crash = result.as_ref().err().map(|error| Violation::new("P0 no crash", format!("{error:#}")));
+    *trace = result.map_or_else(trace_until, |finished| finished.trace);
+    crash.map_or(Ok(()), Err)?;
     for (subject, calls) in &histories {
         search::check(*subject, calls).map_err(|why| Violation::new(PROPERTY, format!("{conditions:?}: {why}")))?;
     }

@@ -143,6 +143,19 @@ async fn delayed_duplicates_do_not_revert_a_member_address_change_or_a_leadershi
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_copy_of_a_successful_transfer_succeeds_although_a_membership_change_has_started_since() {
+    let mut cluster = Cluster::of(3, &[]).await;
+    let (former, target) = (cluster.leader().await, cluster.followers().await[0]);
+    let transfer = keyed("once", Method::POST, "/v1/cluster/transfer", &json!({"to": target}));
+    assert_eq!(status(&cluster.client_of(&[former]), &transfer).await, Ok(200));
+    let (client, new) = (cluster.client(), cluster.join().await);
+    client.add_member(new as u64, &http(new), &raft(new)).await.expect("the id is free");
+    let copy = client.ask(&transfer).await.expect("its target leads");
+    assert_eq!(copy.json::<Value>().expect("it is JSON")["leader"], target);
+    assert_eq!(cluster.leader().await, target);
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_forwarded_schedule_trigger_starts_at_most_one_run_during_a_leader_change() {
     for level in [FeatureLevel::V2, FeatureLevel::V3] {
         let cluster = Cluster::with_levels(&[level; 3], &[]).await;

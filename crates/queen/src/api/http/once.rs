@@ -96,8 +96,11 @@ impl Api {
 
     /// Whether the current request duplicates one that started under an earlier leader.
     pub(crate) fn started_in_earlier_epoch(&self) -> bool {
-        let current = self.shared.replica.read(|state| state.epoch(state.applied().term));
-        matches!(self.deduplication, Some(Deduplication::Started(epoch)) if epoch < current)
+        matches!(self.deduplication, Some(Deduplication::Started(epoch)) if self.is_earlier_epoch(epoch))
+    }
+
+    fn is_earlier_epoch(&self, epoch: Epoch) -> bool {
+        epoch < self.shared.replica.read(|state| state.epoch(state.applied().term))
     }
 }
 
@@ -115,7 +118,9 @@ impl Call {
         }
         let deduplication = if self.changes_raft_directly() {
             let started = self.record(RequestCommand::Start(request)).await;
-            let Some(RequestAnswer::Started(epoch)) = self.stored_answer(&request)?.filter(|_| started.is_ok()) else {
+            let is_superseded = started.as_ref().is_err_and(|problem| problem.kind == Kind::RequestExpired);
+            let may_run = |answer: &RequestAnswer| started.is_ok() || (is_superseded && self.only_reports(answer));
+            let Some(RequestAnswer::Started(epoch)) = self.stored_answer(&request)?.filter(may_run) else {
                 return self.replay(&request).await?.ok_or(started.err().unwrap_or_else(Problem::outcome_unknown));
             };
             Deduplication::Started(epoch)
@@ -172,6 +177,13 @@ impl Call {
     fn changes_raft_directly(&self) -> bool {
         use Operation::{MoveMember, PutMember, RemoveMember, TransferLeadership};
         matches!(self.operation, PutMember | MoveMember | RemoveMember | TransferLeadership)
+    }
+
+    /// Whether this is a copy of a transfer whose leader has been replaced since, so that its handler changes nothing.
+    /// If it were refused, a client would repeat the transfer with a new key.
+    fn only_reports(&self, answer: &RequestAnswer) -> bool {
+        self.operation == Operation::TransferLeadership
+            && matches!(answer, RequestAnswer::Started(epoch) if self.api.is_earlier_epoch(*epoch))
     }
 
     fn stored_answer(&self, request: &IdentifiedRequest) -> Result<Option<RequestAnswer>, Refusal> {

@@ -200,25 +200,23 @@ mod tests {
             .for_each(|seed| run_seed(seed).unwrap_or_else(|it| panic!("seed {seed}: {it}")));
     }
 
-    fn work_beside_leader_with(faults: &[Lasting], seed: u64) -> Result<Finished, String> {
-        run_script(&plan(seed, faults), async |harness, plan, _| {
-            let (mut cluster, mut active) = (Cluster::start(harness, plan).await?, Active::default());
-            for fault in faults {
-                active.add(harness, cluster.queen(true)?, *fault);
-            }
-            cluster.work_for(time_to_notice(faults[0], true)).await?;
-            cluster.check_no_restart().await
-        })
-        .map_err(|error| format!("{error:#}"))
-    }
-
     #[test]
     fn a_forager_avoids_a_tunnel_that_loses_large_messages() {
         let faults = [
             Lasting::Drops(Port::Any, Direction::Out, Peers::OneForager, Size::Any),
             Lasting::Drops(Port::OwnHttp, Direction::In, Peers::OneQueen, Size::Large),
         ];
-        let run = |seed| work_beside_leader_with(&faults, seed);
+        let run = |seed| {
+            run_script(&plan(seed, &faults), async |harness, plan, _| {
+                let (mut cluster, mut active) = (Cluster::start(harness, plan).await?, Active::default());
+                for fault in faults {
+                    active.add(harness, cluster.queen(true)?, fault);
+                }
+                cluster.work_for(time_to_notice(faults[0], true)).await?;
+                cluster.check_no_restart().await
+            })
+            .map_err(|error| format!("{error:#}"))
+        };
         // Which tunnel a forager tries first depends on the seed, so several must have one.
         for first in 0..6 {
             assert_scenario_is_sound((first..24).step_by(6), run, |run| run.trace.contains("using a tunnel"));
@@ -227,12 +225,24 @@ mod tests {
 
     #[test]
     fn a_follower_that_finds_the_leader_silent_joins_one_that_finds_it_unfit_much_later() {
+        // Without the first follower's reports, the leader blames the second one, and does not hand over.
         let faults = [
             Lasting::Drops(Port::Any, Direction::Both, Peers::OneQueen, Size::Any),
             Lasting::Drops(Port::Any, Direction::Both, Peers::Queens, Size::Large),
         ];
-        let is_replaced = |run: &Finished| run.trace.contains("campaigning: a quorum reports that the leader is");
-        assert_scenario_is_sound(0..6, |seed| work_beside_leader_with(&faults, seed), is_replaced);
+        let run = |seed| {
+            run_script(&plan(seed, &faults), async |harness, plan, _| {
+                let (mut cluster, mut active) = (Cluster::start(harness, plan).await?, Active::default());
+                let leader = cluster.queen(true)?;
+                for fault in faults {
+                    active.add(harness, leader, fault);
+                    cluster.work_for(Duration::from_secs(3)).await?;
+                }
+                cluster.check_no_restart().await
+            })
+            .map_err(|error| format!("{error:#}"))
+        };
+        assert_scenario_is_sound(0..6, run, |run| run.trace.contains("a quorum reports that the leader is unfit"));
     }
 
     #[test]

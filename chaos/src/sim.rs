@@ -67,7 +67,7 @@ mod world;
 
 use std::path::PathBuf;
 
-use anyhow::ensure;
+use anyhow::{Context as _, ensure};
 use clap::Args;
 
 use crate::checkers::{Violation, check_evidence};
@@ -237,8 +237,7 @@ fn run_one(arguments: &SimArguments) -> anyhow::Result<()> {
 /// Saves the trace, and returns an error that lists the violations, the faults and the command to replay them.
 fn failure_report(violated: verdict::Violated) -> anyhow::Result<anyhow::Error> {
     let verdict::Violated { plan, what, trace } = violated;
-    let path = std::env::temp_dir().join(format!("antfarm-sim-{}.trace", plan.seed));
-    std::fs::write(&path, trace)?;
+    let path = save_trace("sim", plan.seed, &trace)?;
     let faults: Vec<String> = plan.faults.iter().map(|fault| format!("  {fault}")).collect();
     let numbers: Vec<String> = plan.faults.iter().map(|fault| fault.number.to_string()).collect();
     Ok(anyhow::anyhow!(
@@ -253,4 +252,12 @@ fn failure_report(violated: verdict::Violated) -> anyhow::Result<anyhow::Error> 
         plan.seed,
         if plan.slow.is_some() { "--seeds 1 --slow".to_owned() } else { format!("--only {}", numbers.join(",")) },
     ))
+}
+
+/// Writes the trace of a failed seed of `command` to the temporary directory, and returns the file's path.
+fn save_trace(command: &str, seed: u64, trace: &str) -> anyhow::Result<PathBuf> {
+    let path = std::env::temp_dir().join(format!("antfarm-{command}-{seed}.trace"));
+    std::fs::write(&path, trace)
+        .with_context(|| format!("cannot write the trace of seed {seed} to {}", path.display()))?;
+    Ok(path)
 }

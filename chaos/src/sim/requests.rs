@@ -28,6 +28,7 @@ use super::features::Feature;
 use super::harness::{Harness, TIMEOUT};
 use super::plan::Plan;
 use super::run::{await_ready, run_script, trace_until};
+use super::save_trace;
 use crate::checkers::Violation;
 use crate::random::Random;
 
@@ -47,8 +48,14 @@ struct Conditions {
 
 type Histories = BTreeMap<Subject, Vec<Call>>;
 
+/// A violation, and the trace of the run that had it.
+struct Failure {
+    violation: Violation,
+    trace: String,
+}
+
 pub(crate) fn run_seed(seed: u64) -> Result<(), Violation> {
-    check(seed, &mut String::new()).map(drop)
+    check(seed).map(drop).map_err(|failure| failure.violation)
 }
 
 /// Runs these seeds. Fails on a violation, or if a route never succeeded in six or more seeds.
@@ -56,10 +63,8 @@ pub(crate) fn run_seeds(seeds: Range<u64>) -> anyhow::Result<()> {
     let mut changes = Vec::new();
     for seed in seeds.clone() {
         let replay = format!("replay: cargo run --release -p chaos -- requests --from {seed} --seeds 1");
-        let mut trace = String::new();
-        let histories = check(seed, &mut trace).or_else(|violation| {
-            let path = std::env::temp_dir().join(format!("antfarm-requests-{seed}.trace"));
-            std::fs::write(&path, trace)?;
+        let histories = check(seed).or_else(|Failure { violation, trace }| {
+            let path = save_trace("requests", seed, &trace)?;
             bail!("seed {seed}: {violation}\ntrace: {}\n{replay}", path.display())
         })?;
         changes.extend(histories.into_values().flatten().filter_map(|call| match call.action {
@@ -79,8 +84,7 @@ fn routes() -> impl Iterator<Item = Operation> {
     Operation::ALL.iter().copied().filter(|operation| operation.takes_request_key())
 }
 
-/// Also puts the run's trace into `trace`.
-fn check(seed: u64, trace: &mut String) -> Result<Histories, Violation> {
+fn check(seed: u64) -> Result<Histories, Failure> {
     let level = if seed % 3 == 2 { FeatureLevel::V2 } else { FeatureLevel::LATEST };
     let conditions = Conditions { level, duplicates: seed.is_multiple_of(3), crashes: seed % 2 == 1 };
     let plan = Plan::with_fixed_settings(seed);
@@ -90,11 +94,13 @@ fn check(seed: u64, trace: &mut String) -> Result<Histories, Violation> {
         histories = run(harness, plan, conditions).await?;
         Ok(())
     });
-    let crash = result.as_ref().err().map(|error| Violation::new("P0 no crash", format!("{error:#}")));
-    *trace = result.map_or_else(trace_until, |finished| finished.trace);
-    crash.map_or(Ok(()), Err)?;
-    for (subject, calls) in &histories {
-        search::check(*subject, calls).map_err(|why| Violation::new(PROPERTY, format!("{conditions:?}: {why}")))?;
+    let finished = result.map_err(|error| Failure {
+        violation: Violation::new("P0 no crash", format!("{error:#}")),
+        trace: trace_until(error),
+    })?;
+    if let Err(why) = histories.iter().try_for_each(|(subject, calls)| search::check(*subject, calls)) {
+        let violation = Violation::new(PROPERTY, format!("{conditions:?}: {why}"));
+        return Err(Failure { violation, trace: finished.trace });
     }
     Ok(histories)
 }

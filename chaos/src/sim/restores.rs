@@ -27,7 +27,7 @@ use super::plan::Plan;
 use super::report::Report;
 use super::run::Operators;
 use super::verdict::{Verdict, judge};
-use super::{budget, closing, upgrade, workflows};
+use super::{budget, closing, save_trace, upgrade, workflows};
 use crate::history::{Call, Clusters, Evidence, Restored, What, Workflow, WorkflowEvent};
 use crate::random::Random;
 pub(super) use backups::Backups;
@@ -55,8 +55,7 @@ pub(crate) fn run_seeds(seeds: Range<u64>) -> anyhow::Result<()> {
             Verdict::Sound(report) => total.add(&report),
             Verdict::Violated(violated) => {
                 failed += 1;
-                let path = std::env::temp_dir().join(format!("antfarm-restores-{seed}.trace"));
-                std::fs::write(&path, violated.trace)?;
+                let path = save_trace("restores", seed, &violated.trace)?;
                 eprintln!("seed {seed}: {}\ntrace: {}", violated.what.join("\n  "), path.display());
                 eprintln!("replay: cargo run --release -p chaos -- restores --from {seed} --seeds 1");
             }

@@ -13,8 +13,8 @@ use crate::client::Client;
 use crate::error::ClientError;
 use crate::transport::{Ask, Copies};
 
-/// The maximum number of idempotency keys for one write. A write that is safe to repeat gets a new key if its key
-/// expires in transit.
+/// The maximum number of idempotency keys for one write. A write that the cluster also deduplicates by its content
+/// gets a new key if its key expires in transit.
 const MAX_KEYS: usize = 3;
 
 impl Client {
@@ -33,6 +33,8 @@ impl Client {
             return self.search(ask, Copies::Harmless, self.preferred(), deadline).await;
         }
         let has_own_key = ask.headers.iter().any(|(name, _)| name.eq_ignore_ascii_case(headers::IDEMPOTENCY_KEY));
+        // A transfer may be resent without a key, but a new key would let it undo another client's later transfer.
+        let may_renew_key = is_safe && !has_own_key && operation != Some(Operation::TransferLeadership);
         let mut keys = 0;
         loop {
             let (position, server) = self.position(is_safe, deadline).await?;
@@ -50,7 +52,7 @@ impl Client {
             match self.search(&ask, copies, server, deadline).await {
                 Err(ClientError::Refused(problem)) if problem.problem_type() == ProblemType::RequestExpired => {
                     self.transport.clear_position();
-                    if !is_safe || has_own_key || keys == MAX_KEYS {
+                    if !may_renew_key || keys == MAX_KEYS {
                         return Err(ClientError::OutcomeUnknown(problem.detail));
                     }
                 }
@@ -177,8 +179,10 @@ mod tests {
             let responses = [at(r#""7""#), MockResponse::problem(ProblemType::RequestExpired), at(r#""9""#), ok()];
             responses.into_iter().fold(MockQueens::default(), |mock, response| mock.respond("a:1", response))
         };
-        let result = mock().client().ask(&put()).await;
-        assert!(matches!(result, Err(ClientError::OutcomeUnknown(_))), "{result:?}");
+        for write in [put(), Ask::change(Method::POST, Operation::TransferLeadership.path())] {
+            let result = mock().client().ask(&write).await;
+            assert!(matches!(result, Err(ClientError::OutcomeUnknown(_))), "{}: {result:?}", write.path);
+        }
         let renewed = mock();
         renewed.client().ask(&submit()).await.expect("the second key is accepted");
         assert!(renewed.keys()[1].starts_with("antfarm.9."), "{:?}", renewed.keys());

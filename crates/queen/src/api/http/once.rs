@@ -180,7 +180,7 @@ impl Call {
     }
 
     /// Whether this is a copy of a transfer whose leader has been replaced since, so that its handler changes nothing.
-    /// If it were refused, a client would repeat the transfer with a new key.
+    /// Its handler can still report success if the target leads, which spares the client an unknown outcome.
     fn only_reports(&self, answer: &RequestAnswer) -> bool {
         self.operation == Operation::TransferLeadership
             && matches!(answer, RequestAnswer::Started(epoch) if self.api.is_earlier_epoch(*epoch))

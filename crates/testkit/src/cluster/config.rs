@@ -12,8 +12,12 @@ use crate::Ports;
 /// An election timeout longer than any stall of a process on a loaded machine.
 const LONG_ELECTION_TIMEOUT_MS: u64 = 3_000;
 
+/// The number of heartbeats within the shortest of the long election timeouts.
+const HEARTBEATS_PER_TIMEOUT: u64 = 8;
+
 /// Adds long election timeouts to queen settings that specify none. The timeouts are capped at half of `lease.ttl`,
-/// because a queen refuses longer ones.
+/// because a queen refuses longer ones. Heartbeats slow down with them, because they use most of an idle queen's CPU
+/// time.
 pub(super) fn with_long_election_timeouts(settings: &str) -> String {
     if settings.contains("election_timeout") {
         return settings.to_owned();
@@ -22,7 +26,11 @@ pub(super) fn with_long_election_timeouts(settings: &str) -> String {
     let ttl = table.get("lease").and_then(|lease| lease.get("ttl")?.as_str()?.parse::<Span>().ok());
     let max = LONG_ELECTION_TIMEOUT_MS.min(ttl.map_or(u64::MAX, |ttl| ttl.0 / 2));
     let min = max * 2 / 3;
-    format!("raft.election_timeout_min = \"{min}ms\"\nraft.election_timeout_max = \"{max}ms\"\n{settings}")
+    let timeouts = format!("raft.election_timeout_min = \"{min}ms\"\nraft.election_timeout_max = \"{max}ms\"");
+    if table.get("raft").is_some_and(|raft| raft.get("heartbeat").is_some()) {
+        return format!("{timeouts}\n{settings}");
+    }
+    format!("raft.heartbeat = \"{}ms\"\n{timeouts}\n{settings}", min / HEARTBEATS_PER_TIMEOUT)
 }
 
 /// The configuration of a queen.

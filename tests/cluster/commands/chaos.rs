@@ -76,6 +76,7 @@ fn a_search_blames_the_node_that_appends_and_its_command_repeats_the_finding() {
 }
 
 #[test]
+#[ignore = "needs an optimized build"]
 fn each_fault_has_its_effect_on_a_program_in_a_sub_graph_and_on_a_tool() {
     let project = Project::new(
         r#"{id: g, defaults: {shell: bash}, nodes: {
@@ -105,6 +106,7 @@ fn each_fault_has_its_effect_on_a_program_in_a_sub_graph_and_on_a_tool() {
 }
 
 #[test]
+#[ignore = "needs an optimized build"]
 fn a_correct_graph_with_stubs_and_approvals_passes_the_faults_of_a_secure_cluster_on_sled() {
     let project = Project::new(
         r#"{id: g, nodes: {

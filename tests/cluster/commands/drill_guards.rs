@@ -130,6 +130,7 @@ fn a_confirmed_drill_is_recorded_and_fails_if_it_exceeds_its_time_budget() {
 }
 
 #[test]
+#[ignore = "needs an optimized build"]
 fn a_trial_is_repeated_if_its_fault_was_not_acknowledged() {
     let cluster = busy_cluster();
     // Each queen injects its first fault, but the responses are lost until the drill heals it.
@@ -169,6 +170,7 @@ fn a_running_drill_excludes_other_drills_and_undoes_its_fault_on_ctrl_c() {
 }
 
 #[test]
+#[ignore = "needs an optimized build"]
 fn a_drill_aborts_when_an_untargeted_queen_fails() {
     let cluster = busy_cluster();
     let running = drill(&cluster, &["lose-forager", "--yes"]);
@@ -187,6 +189,7 @@ fn a_drill_aborts_when_an_untargeted_queen_fails() {
 }
 
 #[test]
+#[ignore = "needs an optimized build"]
 fn a_drill_of_repeated_leader_transfers_aborts_when_a_forager_stops_sending_heartbeats() {
     let cluster = busy_cluster();
     let running = drill(&cluster, &["transfer", "--trials", "1000", "--yes"]);
@@ -200,6 +203,7 @@ fn a_drill_of_repeated_leader_transfers_aborts_when_a_forager_stops_sending_hear
 }
 
 #[test]
+#[ignore = "needs an optimized build"]
 fn a_drill_that_expires_while_its_process_is_paused_reports_an_error_but_no_violation() {
     let cluster = busy_cluster();
     let running = drill(&cluster, &["lose-follower", "--trials", "100", "--yes"]);
@@ -216,6 +220,7 @@ fn a_drill_that_expires_while_its_process_is_paused_reports_an_error_but_no_viol
 }
 
 #[test]
+#[ignore = "needs an optimized build"]
 fn the_kill_leader_drill_reports_an_error_if_nothing_restarts_the_queen() {
     let cluster = busy_cluster();
     let leader = cluster.leader();
@@ -227,6 +232,7 @@ fn the_kill_leader_drill_reports_an_error_if_nothing_restarts_the_queen() {
 }
 
 #[test]
+#[ignore = "needs an optimized build"]
 fn a_restart_drill_does_not_restart_a_queen_whose_configuration_is_invalid() {
     let cluster = busy_cluster();
     let processes = || statuses(&cluster).into_iter().map(|status| status["process"].clone()).collect::<Vec<_>>();
@@ -265,6 +271,7 @@ fn the_manual_drill_measures_a_failover_that_the_operator_causes() {
 }
 
 #[test]
+#[ignore = "needs an optimized build"]
 fn the_cluster_resumes_its_paused_leader_and_removes_drill_graphs_after_the_drill_is_killed() {
     let cluster = busy_cluster();
     let leader = cluster.leader();

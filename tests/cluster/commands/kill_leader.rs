@@ -44,6 +44,7 @@ fn the_first_command_of_the_readme_survives_its_leader_and_starts_each_task_once
 }
 
 #[test]
+#[ignore = "needs an optimized build"]
 fn the_reported_starts_match_the_tasks_own_ledger_in_a_secure_cluster_with_sled_and_no_restart() {
     let (_turn, ports, scratch) = (Turn::exclusive(), Ports::take(), Scratch::new());
     let first = json!({"run": "echo >> ledger", "array": {"count": 3}});

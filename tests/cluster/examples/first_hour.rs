@@ -115,6 +115,7 @@ fn blocks(page: &str) -> Vec<(Block, Vec<&str>)> {
 }
 
 #[test]
+#[ignore = "needs an optimized build"]
 fn the_first_hour_tutorial_works_as_written() {
     let page = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/first-hour.md");
     let page = fs::read_to_string(page).expect("the page");

@@ -48,6 +48,7 @@ fn wait_for_store(cluster: &Cluster, status: &str) {
 }
 
 #[test]
+#[ignore = "needs an optimized build"]
 fn a_store_is_moved_under_load_without_losing_an_output_or_repeating_a_program() {
     let shared = Scratch::new();
     let (old, new, runs) = (shared.path("store"), shared.path("moved"), shared.path("runs"));

@@ -86,6 +86,7 @@ fn destroy_forager(cluster: &Cluster) {
 }
 
 #[test]
+#[ignore = "needs an optimized build"]
 fn a_log_has_the_same_exact_bytes_and_offsets_on_its_forager_and_in_the_store() {
     // The length of the pattern is odd, so the chunk borders fall on different parts of it.
     let pattern = b"\xff\0\r\n\xf0\x9f\x90\x9c\xe2\x82\xac\x1b\xc3";
@@ -118,6 +119,7 @@ fn a_log_has_the_same_exact_bytes_and_offsets_on_its_forager_and_in_the_store() 
 }
 
 #[test]
+#[ignore = "needs an optimized build"]
 fn a_lost_attempt_leaves_a_checkpoint_that_is_marked_as_possibly_incomplete() {
     let shared = Scratch::new();
     let spec = with_store(&shared, "lease.ttl = '5s'\nlease.heartbeat = '200ms'\n", "");

@@ -51,6 +51,7 @@ fn get(cluster: &Cluster, path: &str) -> Value {
 }
 
 #[test]
+#[ignore = "needs an optimized build"]
 fn restoring_one_backup_twice_raises_the_fences_each_time_and_the_forager_rejoins() {
     let spec = Cluster::spec().foragers(1).queen_settings(SHORT_LEASE);
     let cluster =

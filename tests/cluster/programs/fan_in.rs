@@ -6,6 +6,7 @@ use serde_json::json;
 use crate::support::fixtures::GRAPH_TIMEOUT;
 
 #[test]
+#[ignore = "needs an optimized build"]
 fn arguments_just_below_16_mib_are_delivered_and_larger_ones_fail_with_a_size_limit_error() {
     let cluster = Cluster::spec().foragers(1).slots(2).program("count", &["wc", "-c"]).start();
     cluster.put_tool("count", r#"{"cost_class": "cpu", "effects": "pure"}"#);

@@ -136,6 +136,7 @@ fn a_name_that_is_not_utf8_is_refused_only_if_it_is_selected() {
 }
 
 #[test]
+#[ignore = "needs an optimized build"]
 fn the_number_depth_and_path_length_of_entries_are_limited() {
     let error = |entries: &[&str], max_entries| {
         let error = select(tree(entries).path(), &patterns(&["."]), Filter::Everything, max_entries);

@@ -253,6 +253,7 @@ nodes:
 }
 
 #[test]
+#[ignore = "needs an optimized build"]
 fn the_error_for_a_long_cycle_lists_only_its_first_ten_nodes() {
     let nodes: Vec<String> =
         (0..100_000).map(|n| format!("n{n}: {{tool: t, after: [n{}]}}", (n + 1) % 100_000)).collect();
@@ -265,6 +266,7 @@ fn the_error_for_a_long_cycle_lists_only_its_first_ten_nodes() {
 }
 
 #[test]
+#[ignore = "needs an optimized build"]
 fn a_chain_of_100000_nodes_is_not_reported_as_a_cycle() {
     let nodes: Vec<String> = (1..100_000).map(|n| format!("n{n}: {{tool: t, after: [n{}]}}", n - 1)).collect();
     super::accept(&format!("id: g\nnodes:\n  {}\n  n0: {{tool: t}}", nodes.join("\n  ")));

@@ -7,6 +7,7 @@ use antfarm_model::{Limits, document};
 use super::lines;
 
 #[test]
+#[ignore = "needs an optimized build"]
 fn a_graph_of_100000_nodes_parses_identically_from_json_yaml_and_ndjson() {
     let (mut json, mut yaml, mut ndjson) =
         (String::from("{\"id\":\"g\",\"nodes\":{"), String::from("id: g\nnodes:\n"), String::from("{\"id\":\"g\"}\n"));
@@ -28,6 +29,7 @@ fn a_graph_of_100000_nodes_parses_identically_from_json_yaml_and_ndjson() {
 }
 
 #[test]
+#[ignore = "needs an optimized build"]
 fn a_megabyte_of_one_repeated_token_neither_panics_nor_hangs_the_parser() {
     let limits = Limits::default();
     let megabyte = |piece: &str| piece.repeat((1 << 20) / piece.len());

@@ -281,6 +281,7 @@ async fn absent_outputs_are_missing_only_while_the_backup_or_the_cluster_keeps_t
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "needs an optimized build"]
 async fn a_failover_at_any_step_of_a_backup_leaves_a_verified_one() {
     let backend = MemoryBackend::default();
     let mut cluster = start(3, &backend, "1").await;

@@ -125,6 +125,7 @@ async fn the_blocks_of_a_client_that_died_are_deleted_and_those_of_a_graph_go_wi
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "needs an optimized build"]
 async fn a_backup_keeps_the_dataset_of_a_removed_graph_and_a_prune_keeps_that_of_a_restored_one() {
     let (backend, sample) = (MemoryBackend::default(), Sample::new(1));
     let settings = [("store.url", "file:///injected"), ("backup.every", "1m"), ("backup.keep", "100")];

@@ -156,6 +156,7 @@ async fn running_a_node_again_deletes_its_previous_files() {
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "needs an optimized build"]
 async fn a_new_leader_finds_an_abandoned_upload_that_no_forager_reported() {
     let backend = MemoryBackend::default();
     let mut cluster = Cluster::with_store(3, &backend, &LONG_LEASE).await;

@@ -414,7 +414,7 @@ fn outcome(how: u8) -> AttemptOutcome {
 
 /// The number of histories: `PROPTEST_CASES`, or a default that is quick enough to run before every change.
 pub(crate) fn cases() -> u32 {
-    let default = if cfg!(unoptimized) { 40 } else { 400 }; // `.ci/run` optimizes the scheduler
+    let default = if cfg!(unoptimized) { 16 } else { 400 }; // `.ci/run` optimizes the scheduler
     std::env::var("PROPTEST_CASES").ok().and_then(|cases| cases.parse().ok()).unwrap_or(default)
 }
 

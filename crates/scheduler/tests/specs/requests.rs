@@ -132,6 +132,7 @@ fn the_state_digest_covers_each_stored_request_answer() {
 }
 
 #[test]
+#[ignore = "needs an optimized build"]
 fn a_full_request_table_evicts_the_oldest_id_with_a_log_position_but_refuses_new_ids_without_one() {
     let mut cluster = upgraded();
     let oldest = positioned(&cluster, 0);

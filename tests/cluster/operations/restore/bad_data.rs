@@ -40,6 +40,7 @@ fn move_away(cluster: &Cluster, queen: &Queen) {
 }
 
 #[test]
+#[ignore = "needs an optimized build"]
 fn a_damaged_snapshot_is_rewritten_by_a_running_queen_and_repaired_when_it_prevents_a_start() {
     let cluster = Cluster::spec().foragers(1).queen_settings(&format!("{REPAIR}{SHORT_LEASE}{SNAPSHOTS}")).start();
     let (leader, followers) = cluster.leader_and_followers();

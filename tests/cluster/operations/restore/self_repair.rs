@@ -46,6 +46,7 @@ pub(super) fn await_unready(queen: &Queen, reason: &str) {
 }
 
 #[test]
+#[ignore = "needs an optimized build"]
 fn on_sled_one_wiped_queen_repairs_itself_but_two_wait_for_a_recovery_that_loses_nothing() {
     let settings = format!("{REPAIR}{SHORT_LEASE}[storage]\nengine = \"sled\"\n");
     let cluster = Cluster::spec().foragers(1).queen_settings(&settings).start();

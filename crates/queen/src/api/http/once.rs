@@ -180,7 +180,7 @@ impl Call {
     }
 
     /// Whether this is a copy of a transfer whose leader has been replaced since, so that its handler changes nothing.
-    /// Its handler can still report success if the target leads, which spares the client an unknown outcome.
+    /// The copy still succeeds if its target leads. A refusal would leave the client with an unknown outcome.
     fn only_reports(&self, answer: &RequestAnswer) -> bool {
         self.operation == Operation::TransferLeadership
             && matches!(answer, RequestAnswer::Started(epoch) if self.api.is_earlier_epoch(*epoch))

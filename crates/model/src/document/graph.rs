@@ -19,6 +19,7 @@ mod reference;
 pub(super) mod requires;
 pub(super) mod resources;
 pub(super) mod run;
+mod same_work;
 pub(super) mod secrets;
 mod shell;
 mod sub_graph;

@@ -123,7 +123,7 @@ pub(super) fn outputs_of<'t>(node: &'t Tree<'t>) -> Option<&'t Tree<'t>> {
     outputs_of(inner).filter(|_| !has_items(inner))
 }
 
-fn nodes_of<'t>(graph: &'t Tree<'t>) -> impl Iterator<Item = (&'t str, &'t Tree<'t>)> {
+pub(super) fn nodes_of<'t>(graph: &'t Tree<'t>) -> impl Iterator<Item = (&'t str, &'t Tree<'t>)> {
     let nodes = graph.field("nodes").map(|nodes| &nodes.value);
     let named = if let Some(Value::Map(entries)) = nodes { entries.as_slice() } else { &[] };
     let listed = if let Some(Value::List(items)) = nodes { items.as_slice() } else { &[] };

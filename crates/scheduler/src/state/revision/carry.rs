@@ -5,7 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use antfarm_model::{Dependency, GraphDefinition, NodeNo, When};
+use antfarm_model::{Dependency, GraphDefinition, NodeNo, SubGraph, When};
 
 use super::difference::Pair;
 use super::{Moves, Renumbering, approvals};
@@ -94,7 +94,7 @@ impl Carrier<'_, '_> {
         let reason = pair.map_or(Some(RetryReason::New), Pair::invalidation);
         let items = pair.and_then(Pair::item_moves);
         let has_other_guard = pair.is_some_and(|it| it.has_other_guard() || has_other_cause(old, it));
-        let has_other_action = pair.is_some_and(|it| !it.has_same_action());
+        let adds_work = pair.is_some_and(|it| !it.adds_no_work());
         let Carried { record, moves, starts, changed, .. } = &mut self.new;
         let was_tolerated =
             former.is_some_and(|it| old.distinct_instances(it).any(|one| one.stage == Stage::Tolerated));
@@ -122,7 +122,7 @@ impl Carrier<'_, '_> {
             changed.insert(node, RetryReason::ItemsChanged);
             moves.items.insert(node, items);
         }
-        changed.extend(reason.or(has_other_action.then_some(RetryReason::Changed)).map(|reason| (node, reason)));
+        changed.extend(reason.or(adds_work.then_some(RetryReason::Changed)).map(|reason| (node, reason)));
         reason.is_none() && record.shape.options(node).sub_graph().is_some()
     }
 
@@ -148,9 +148,9 @@ impl Carrier<'_, '_> {
             }
         }
         let [before, now] = [old.shape.options(former), self.new.record.shape.options(node)];
-        let [document, revised] = [before, now].map(|options| options.sub_graph().map(|graph| &graph.document));
+        let has_same_work = |(old, new): (&SubGraph, &SubGraph)| old.has_only_work_of(new) && new.has_only_work_of(old);
         // Without a child to compare, it is unknown what has become of the approvals in the document.
-        if !is_compared && document != revised && before.may_ask() {
+        if !is_compared && before.may_ask() && !before.sub_graph().zip(now.sub_graph()).is_some_and(has_same_work) {
             self.new.weakened.insert(former);
         }
     }

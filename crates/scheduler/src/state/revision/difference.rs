@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
-use antfarm_model::{Action, Dependency, ForEach, Input, NodeFiles, NodeNo, Reference};
+use antfarm_model::{Action, Dependency, ForEach, Input, NodeFiles, NodeNo, Reference, SubGraph};
 use antfarm_planted::{Bug, planted};
 
 use super::Renumbering;
@@ -53,10 +53,19 @@ impl<'a> Pair<'a> {
 
     /// Whether an approval asks the same, or a sub-graph compiles to the same child for the same item.
     pub(super) fn has_same_action(self) -> bool {
+        self.compare_actions(|old, new| old.document == new.document)
+    }
+
+    /// Whether an approval asks the same, or a sub-graph has no node that is new or does something else.
+    pub(super) fn adds_no_work(self) -> bool {
+        self.compare_actions(|old, new| new.has_only_work_of(old))
+    }
+
+    fn compare_actions(self, compare_documents: impl Fn(&SubGraph, &SubGraph) -> bool) -> bool {
         match self.both(|shape, node| shape.options(node).action.as_ref()) {
             [Some(Action::Graph(old)), Some(Action::Graph(new))] => {
                 let imports = |(name, node): &(_, NodeNo)| (Clone::clone(name), self.former[node.0 as usize]);
-                old.document == new.document
+                compare_documents(old, new)
                     && new
                         .imports
                         .iter()

@@ -140,3 +140,56 @@ fn an_answer_stays_if_a_later_sub_graph_only_starts_again() {
         assert_eq!(p.revise(&graph("other: {tool: work}")).running(), ["send", "other"]);
     });
 }
+
+/// Two nodes of a sub-graph, the second of which is a sub-graph too.
+const CLEAN: &str = "nodes: {a: {tool: work, args: 1}, b: {after: a, graph: {nodes: {c: {tool: work}}}}}";
+
+/// Checks whether `go` asks again once `clean` replaces [`CLEAN`], both before and after that sub-graph has run.
+fn assert_asks_again_for(clean: &str, asks: bool) {
+    for when in ["success", "always"] {
+        let graph = |clean: &str| {
+            let clean = format!("clean: {{when: {when}, after: send, graph: {{{clean}}}}}");
+            format!("on_failure: continue, nodes: {{{GO}, send: {{tool: work, after: go}}, {clean}}}")
+        };
+        specify(&graph(CLEAN), |p| {
+            p.approve("go").fail("send");
+            if when == "always" {
+                p.succeed("clean.a", "0").succeed("clean.b.c", "0");
+            }
+            assert_eq!(p.revise(&graph(clean)).asks("go"), asks, "when: {when}, {clean}");
+        });
+    }
+}
+
+#[test]
+fn an_answer_stays_if_a_later_sub_graph_is_reordered_gets_other_settings_or_loses_a_node() {
+    for clean in [
+        "nodes: [{id: b, graph: {nodes: [{id: c, tool: work}]}, after: a}, {args: 1, tool: work, id: a}]",
+        "nodes: {a: {tool: work, args: 1}}",
+        &CLEAN.replace("tool: work", "tool: work, timeout: 1h, description: new"),
+        &format!("defaults: {{retries: 7}}, {CLEAN}"),
+    ] {
+        assert_asks_again_for(clean, false);
+    }
+}
+
+#[test]
+fn an_approval_asks_again_for_new_or_changed_work_at_any_depth_of_a_later_sub_graph() {
+    for (old, new) in [
+        ("args: 1", "args: 2"),
+        ("c: {tool: work}", "c: {tool: work, args: 1}"),
+        ("c: {tool: work}", "c: {tool: work}, d: {tool: work}"),
+        ("graph: {nodes: {c: {tool: work}}}", "tool: work"),
+    ] {
+        assert_asks_again_for(&CLEAN.replace(old, new), true);
+    }
+}
+
+#[test]
+fn a_sub_graph_with_an_approval_that_never_started_can_get_other_settings_but_not_lose_a_node() {
+    let two = format!("{INNER}, again: {{approval: {{prompt: x}}}}");
+    specify(&nested(&two, "1"), |p| {
+        assert_eq!(p.fail("first").try_revise(&nested(INNER, "1")), bypasses("s"));
+        assert_eq!(p.try_revise(&nested(&two.replace("after: go", "after: go, timeout: 1h"), "1")), STARTED);
+    });
+}

@@ -42,8 +42,8 @@ impl Operation {
             )
     }
 
-    /// Whether a duplicate of this request is harmless, even if it arrives after later requests. Below feature level 3,
-    /// clients and queens resend only such requests.
+    /// Whether a duplicate of this request changes no data, even if it arrives after later requests. Below feature level
+    /// 3, clients and queens resend only such requests.
     #[expect(clippy::wildcard_enum_match_arm, reason = "a new change is unsafe to repeat until it is listed")]
     pub fn is_safe_to_repeat(self, body: &[u8]) -> bool {
         match self {
@@ -51,11 +51,18 @@ impl Operation {
             Self::SubmitGraph | Self::SubmitBatch | Self::DecideNode | Self::CreateToken | Self::EndDrill
             // These operations are irreversible, so a delayed duplicate cannot overwrite a later change.
             | Self::PutMember | Self::RemoveMember | Self::RevokeForager | Self::UpgradeCluster
-            // A transfer changes no data, and a successful one often closes the connection before the response is sent.
+            // A late duplicate of a transfer can move leadership again. It is resent all the same, because a successful
+            // transfer often closes the connection before the response is sent.
             | Self::TransferLeadership => true,
             Self::PutDrill => serde_json::from_slice(body).is_ok_and(|renewal: DrillRequest| renewal.plan.is_none()),
             _ => !self.takes_request_key(),
         }
+    }
+
+    /// Whether this request may be sent with a new key once its key has expired. A transfer may not, because the cluster
+    /// expires its key so that it cannot undo a later transfer.
+    pub fn may_renew_request_key(self, body: &[u8]) -> bool {
+        self != Self::TransferLeadership && self.is_safe_to_repeat(body)
     }
 }
 

@@ -33,8 +33,7 @@ impl Client {
             return self.search(ask, Copies::Harmless, self.preferred(), deadline).await;
         }
         let has_own_key = ask.headers.iter().any(|(name, _)| name.eq_ignore_ascii_case(headers::IDEMPOTENCY_KEY));
-        // A transfer may be resent without a key, but a new key would let it undo another client's later transfer.
-        let may_renew_key = is_safe && !has_own_key && operation != Some(Operation::TransferLeadership);
+        let may_renew_key = !has_own_key && operation.is_some_and(|operation| operation.may_renew_request_key(body));
         let mut keys = 0;
         loop {
             let (position, server) = self.position(is_safe, deadline).await?;

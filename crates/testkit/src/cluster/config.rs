@@ -15,9 +15,12 @@ const LONG_ELECTION_TIMEOUT_MS: u64 = 3_000;
 /// The number of heartbeats within the shortest of the long election timeouts.
 const HEARTBEATS_PER_TIMEOUT: u64 = 8;
 
+/// A queen's default heartbeat. Tests with a short lease keep it.
+const DEFAULT_HEARTBEAT_MS: u64 = 50;
+
 /// Adds long election timeouts to queen settings that specify none. The timeouts are capped at half of `lease.ttl`,
-/// because a queen refuses longer ones. Heartbeats slow down with them, because they use most of an idle queen's CPU
-/// time.
+/// because a queen refuses longer ones. Heartbeats slow down with them to save CPU time, so a test that sets
+/// `raft.heartbeat` must set the timeouts too.
 pub(super) fn with_long_election_timeouts(settings: &str) -> String {
     if settings.contains("election_timeout") {
         return settings.to_owned();
@@ -27,10 +30,8 @@ pub(super) fn with_long_election_timeouts(settings: &str) -> String {
     let max = LONG_ELECTION_TIMEOUT_MS.min(ttl.map_or(u64::MAX, |ttl| ttl.0 / 2));
     let min = max * 2 / 3;
     let timeouts = format!("raft.election_timeout_min = \"{min}ms\"\nraft.election_timeout_max = \"{max}ms\"");
-    if table.get("raft").is_some_and(|raft| raft.get("heartbeat").is_some()) {
-        return format!("{timeouts}\n{settings}");
-    }
-    format!("raft.heartbeat = \"{}ms\"\n{timeouts}\n{settings}", min / HEARTBEATS_PER_TIMEOUT)
+    let heartbeat = DEFAULT_HEARTBEAT_MS.max(min / HEARTBEATS_PER_TIMEOUT);
+    format!("raft.heartbeat = \"{heartbeat}ms\"\n{timeouts}\n{settings}")
 }
 
 /// The configuration of a queen.

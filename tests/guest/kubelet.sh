@@ -21,7 +21,7 @@ binary='' dir=$repository/target/guest keep=''
 while (($#)); do
   case $1 in
     --binary) binary=$(realpath -e "${2:?--binary needs a file}"); shift ;;
-    --guest) dir=${2:?--guest needs a directory}; shift ;;
+    --guest) dir=$(realpath -m "${2:?--guest needs a directory}"); shift ;;
     --keep) keep=1 ;;
     *) usage ;;
   esac

@@ -7,14 +7,17 @@ check() {
   for role in forager queen; do
     has $role Type notify
     grep -q '^WatchdogSec=' /usr/lib/systemd/system/antfarm-$role.service
-    drop_in $role WatchdogSec=3s
   done
+  # The TLS handshakes between three starting queens keep the emulated CPU busy for more than 3 s. The forager's
+  # timeout must be well within a lease.
+  drop_in queen WatchdogSec=10s
+  drop_in forager WatchdogSec=3s
   systemctl start antfarm-forager
   start_three_queens
   client --quiet cluster transfer --to 1 > /dev/null
   systemctl stop antfarm-queen{2,3}
   not antfarm --timeout 5s submit - <<< '{id: lost, nodes: {a: {tool: noop}}}' 2> /dev/null
-  sleep 5
+  sleep 25
   for role in queen forager; do has $role NRestarts 0; done
   systemctl restart antfarm-queen
   curl --silent --fail --cacert colony/ca.pem https://127.0.0.1:7101/healthz > /dev/null

@@ -42,8 +42,8 @@ impl Operation {
             )
     }
 
-    /// Whether a duplicate of this request changes no data, even if it arrives after later requests. Below feature level
-    /// 3, clients and queens resend only such requests.
+    /// Whether a duplicate of this request changes no data, even if it arrives after later requests. Below feature
+    /// level 3, clients and queens resend only such requests.
     #[expect(clippy::wildcard_enum_match_arm, reason = "a new change is unsafe to repeat until it is listed")]
     pub fn is_safe_to_repeat(self, body: &[u8]) -> bool {
         match self {
@@ -59,8 +59,8 @@ impl Operation {
         }
     }
 
-    /// Whether this request may be sent with a new key once its key has expired. A transfer may not, because the cluster
-    /// expires its key so that it cannot undo a later transfer.
+    /// Whether this request may be sent with a new key once its key has expired. A transfer may not, because the
+    /// cluster expires its key so that it cannot undo a later transfer.
     pub fn may_renew_request_key(self, body: &[u8]) -> bool {
         self != Self::TransferLeadership && self.is_safe_to_repeat(body)
     }

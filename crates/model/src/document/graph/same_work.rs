@@ -29,8 +29,10 @@ impl SubGraph {
     pub fn has_only_work_of(&self, other: &Self) -> bool {
         let limits = Limits::default();
         let parse = |document| read::parse_as(str::as_bytes(document), &limits, Format::Json);
-        self.document == other.document
-            || matches!((parse(&self.document), parse(&other.document)), (Ok(own), Ok(other)) if is_within(&own, &other))
+        if self.document == other.document {
+            return true;
+        }
+        matches!((parse(&self.document), parse(&other.document)), (Ok(own), Ok(other)) if is_within(&own, &other))
     }
 }
 

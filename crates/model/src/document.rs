@@ -53,7 +53,7 @@ pub use graph::{
     MAX_RETRIES, declared_files, expand, read_child, read_graph, read_graph_with_warnings, replace_local_paths,
 };
 #[doc(hidden)]
-pub use graph::{arguments_as_written, command_as_written};
+pub use graph::{WorkChange, arguments_as_written, command_as_written};
 pub use includes::{Includes, ReadFile};
 pub use json_string::json_string;
 pub use manifest::{BackoffDocument, ManifestDocument, disconnect_grace};

@@ -45,6 +45,7 @@ pub use files::declared_files;
 pub(super) use files::no_bundle;
 use node::Compiler;
 use reference::Resolver;
+pub use same_work::WorkChange;
 use shell::Shell;
 pub use shell::{arguments_as_written, command_as_written};
 use sub_graph::Nesting;

@@ -6,52 +6,80 @@ use super::sub_graph::nodes_of;
 use crate::document::{Format, Tree, Value, read};
 use crate::{Limits, SubGraph};
 
-/// The fields of a node or of `defaults` that say when, where and how often a program runs, but not what it does. Any
-/// field that is not listed counts as work.
-const SETTINGS: [&str; 11] = [
+/// The fields of a node or of `defaults` that say when, where and how a program runs, but not what it does. Any field
+/// that is not listed counts as work. That includes `after` and `if`, which can take a node out from behind an approval.
+const SETTINGS: [&str; 17] = [
+    "attachments",
     "backoff",
     "cost_class",
     "deadline",
     "description",
+    "effects",
+    "fresh_workers",
+    "keep_on_failure",
     "near_inputs",
     "not_before",
     "pin",
+    "read_only_inputs",
     "requires",
     "resources",
     "retries",
+    "secrets",
     "timeout",
 ];
 
+/// How the work of a sub-graph differs from that of an earlier version, from the smallest difference to the largest.
+#[doc(hidden)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum WorkChange {
+    /// At most the order of the nodes and their settings, such as timeouts, differ.
+    Same,
+    /// Nodes were removed, and the others do the same work.
+    FewerNodes,
+    /// A node is new or does something else.
+    OtherWork,
+}
+
 impl SubGraph {
-    /// Whether `other` has each node of this sub-graph, with the same work. The order of the nodes and their settings,
-    /// such as timeouts, make no difference.
+    /// Compares this sub-graph with an earlier version, including the sub-graphs inside them.
     #[doc(hidden)]
-    pub fn has_only_work_of(&self, other: &Self) -> bool {
-        let limits = Limits::default();
-        let parse = |document| read::parse_as(str::as_bytes(document), &limits, Format::Json);
-        if self.document == other.document {
-            return true;
+    pub fn work_change_since(&self, old: &Self) -> WorkChange {
+        if self.document == old.document {
+            return WorkChange::Same;
         }
-        matches!((parse(&self.document), parse(&other.document)), (Ok(own), Ok(other)) if is_within(&own, &other))
+        // Both documents were accepted under the limits of their time, which may be above the defaults.
+        let limits = Limits { graph_bytes: u64::MAX, nodes: u32::MAX, ..Limits::default() };
+        match [old, self].map(|it| read::parse_as(it.document.as_bytes(), &limits, Format::Json)) {
+            [Ok(old), Ok(new)] => compare_graphs(&old, &new),
+            _ => WorkChange::OtherWork,
+        }
     }
 }
 
-fn is_within(graph: &Tree<'_>, other: &Tree<'_>) -> bool {
+fn compare_graphs(old: &Tree<'_>, new: &Tree<'_>) -> WorkChange {
     let work = |graph: &Tree<'_>| {
         let defaults = graph.field("defaults").map_or_default(|it| fields(it, &[]));
         (fields(graph, &["nodes", "defaults"]), defaults)
     };
-    let others: BTreeMap<_, _> = nodes_of(other).collect();
-    work(graph) == work(other)
-        && nodes_of(graph).all(|(name, node)| others.get(name).is_some_and(|other| is_same_node(node, other)))
+    if work(old) != work(new) {
+        return WorkChange::OtherWork;
+    }
+    let mut unmatched: BTreeMap<_, _> = nodes_of(old).collect();
+    let change = nodes_of(new)
+        .map(|(name, new)| unmatched.remove(name).map_or(WorkChange::OtherWork, |old| compare_nodes(old, new)))
+        .fold(WorkChange::Same, Ord::max);
+    if unmatched.is_empty() { change } else { change.max(WorkChange::FewerNodes) }
 }
 
-fn is_same_node(node: &Tree<'_>, other: &Tree<'_>) -> bool {
-    fields(node, &["id", "graph"]) == fields(other, &["id", "graph"])
-        && match (node.field("graph"), other.field("graph")) {
-            (Some(graph), Some(other)) => is_within(graph, other),
-            (graph, other) => graph.is_none() && other.is_none(),
-        }
+fn compare_nodes(old: &Tree<'_>, new: &Tree<'_>) -> WorkChange {
+    if fields(old, &["id", "graph"]) != fields(new, &["id", "graph"]) {
+        return WorkChange::OtherWork;
+    }
+    match (old.field("graph"), new.field("graph")) {
+        (Some(old), Some(new)) => compare_graphs(old, new),
+        (None, None) => WorkChange::Same,
+        _ => WorkChange::OtherWork,
+    }
 }
 
 /// The fields of a map as JSON, except for the settings and `skipped`. A value that is no map is its only field.
@@ -64,4 +92,26 @@ fn fields(map: &Tree<'_>, skipped: &[&str]) -> BTreeMap<String, String> {
     let Value::Map(entries) = &map.value else { return BTreeMap::from([field("", map)]) };
     let is_work = |name: &str| !SETTINGS.contains(&name) && !skipped.contains(&name) && !name.starts_with("x-");
     entries.iter().filter(|(key, _)| is_work(&key.text)).map(|(key, value)| field(&key.text, value)).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn with_description(description: &str) -> SubGraph {
+        SubGraph {
+            document: format!(r#"{{"nodes":{{"a":{{"tool":"t","description":"{description}"}}}}}}"#).into(),
+            tools: Vec::new(),
+            imports: Vec::new(),
+            uses_store: false,
+            needs_level_4: false,
+            may_attach: false,
+        }
+    }
+
+    #[test]
+    fn a_document_above_the_default_size_limit_is_compared() {
+        let large = with_description(&"x".repeat(Limits::default().graph_bytes as usize));
+        assert_eq!(large.work_change_since(&with_description("")), WorkChange::Same);
+    }
 }

@@ -5,7 +5,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use antfarm_model::{Dependency, GraphDefinition, NodeNo, SubGraph, When};
+use antfarm_model::document::WorkChange;
+use antfarm_model::{Dependency, GraphDefinition, NodeNo, When};
 
 use super::difference::Pair;
 use super::{Moves, Renumbering, approvals};
@@ -74,11 +75,11 @@ impl Carrier<'_, '_> {
     fn carry_part(&mut self, nodes: &[NodeNo], old_child: Option<&Child>) {
         let (old, shape) = (self.old.shape(), self.new.record.shape());
         self.former.extend(nodes.iter().map(|node| old.sibling_named(old_child, shape.local_name(*node))));
-        let parents: Vec<NodeNo> = nodes.iter().copied().filter(|node| self.carry_node(*node)).collect();
+        let parents: Vec<_> = nodes.iter().filter_map(|node| Some((*node, self.carry_node(*node)?))).collect();
         let before: Vec<NodeNo> = old_child.map_or_else(|| old.submitted().collect(), |it| it.nodes().collect());
         self.new.weakened.extend(approvals::weakened((old, &before), (self.new.record.shape(), nodes), &self.former));
-        for node in parents {
-            self.carry_children(node);
+        for (node, change) in parents {
+            self.carry_children(node, change);
         }
     }
 
@@ -87,14 +88,16 @@ impl Carrier<'_, '_> {
         Some(Pair { old, new: (self.new.record.shape(), node), former: &self.former })
     }
 
-    /// Appends a node's progress and instances. Returns whether it may have children to take over.
-    fn carry_node(&mut self, node: NodeNo) -> bool {
+    /// Appends a node's progress and instances. If it may have children to take over, returns how its document has
+    /// changed.
+    fn carry_node(&mut self, node: NodeNo) -> Option<WorkChange> {
         let (old, former) = (self.old, self.former[node.0 as usize]);
         let pair = self.pair(node);
         let reason = pair.map_or(Some(RetryReason::New), Pair::invalidation);
         let items = pair.and_then(Pair::item_moves);
         let has_other_guard = pair.is_some_and(|it| it.has_other_guard() || has_other_cause(old, it));
-        let adds_work = pair.is_some_and(|it| !it.adds_no_work());
+        let change = pair.map_or(WorkChange::OtherWork, Pair::document_change);
+        let adds_work = pair.is_some_and(|it| it.adds_work(change));
         let Carried { record, moves, starts, changed, .. } = &mut self.new;
         let was_tolerated =
             former.is_some_and(|it| old.distinct_instances(it).any(|one| one.stage == Stage::Tolerated));
@@ -123,10 +126,10 @@ impl Carrier<'_, '_> {
             moves.items.insert(node, items);
         }
         changed.extend(reason.or(adds_work.then_some(RetryReason::Changed)).map(|reason| (node, reason)));
-        reason.is_none() && record.shape.options(node).sub_graph().is_some()
+        (reason.is_none() && record.shape.options(node).sub_graph().is_some()).then_some(change)
     }
 
-    fn carry_children(&mut self, node: NodeNo) {
+    fn carry_children(&mut self, node: NodeNo, change: WorkChange) {
         let Some((former, is_same)) = self.pair(node).map(|it| (it.old.1, it.has_same_action())) else { return };
         let (old, mut is_compared) = (self.old, false);
         for id in self.new.record.all_of(node).iter() {
@@ -147,10 +150,8 @@ impl Carrier<'_, '_> {
                 self.new.starts.touch(&self.new.record.shape, node, Some(id.index));
             }
         }
-        let [before, now] = [old.shape.options(former), self.new.record.shape.options(node)];
-        let has_same_work = |(old, new): (&SubGraph, &SubGraph)| old.has_only_work_of(new) && new.has_only_work_of(old);
         // Without a child to compare, it is unknown what has become of the approvals in the document.
-        if !is_compared && before.may_ask() && !before.sub_graph().zip(now.sub_graph()).is_some_and(has_same_work) {
+        if !is_compared && old.shape.options(former).may_ask() && change != WorkChange::Same {
             self.new.weakened.insert(former);
         }
     }

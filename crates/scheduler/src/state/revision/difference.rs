@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
+use antfarm_model::document::WorkChange;
 use antfarm_model::{Action, Dependency, ForEach, Input, NodeFiles, NodeNo, Reference, SubGraph};
 use antfarm_planted::{Bug, planted};
 
@@ -20,6 +21,8 @@ pub(super) struct Pair<'a> {
 
 impl<'a> Pair<'a> {
     /// Why the node's results no longer hold. The arguments of a sub-graph count only where its nodes use them.
+    ///
+    /// [`SubGraph::work_change_since`] draws the same line between work and settings in a sub-graph's document.
     pub(super) fn invalidation(self) -> Option<RetryReason> {
         let [old, new] = self.both(|shape, node| shape.node(node).map(|spec| spec.tool));
         if old != new || !(self.new.0.options(self.new.1).sub_graph().is_some() || self.has_same_arguments()) {
@@ -56,9 +59,17 @@ impl<'a> Pair<'a> {
         self.compare_actions(|old, new| old.document == new.document)
     }
 
-    /// Whether an approval asks the same, or a sub-graph has no node that is new or does something else.
-    pub(super) fn adds_no_work(self) -> bool {
-        self.compare_actions(|old, new| new.has_only_work_of(old))
+    /// How the document of a sub-graph has changed. This parses both versions if they differ.
+    pub(super) fn document_change(self) -> WorkChange {
+        match self.both(|shape, node| shape.options(node).sub_graph()) {
+            [Some(old), Some(new)] => new.work_change_since(old),
+            _ => WorkChange::OtherWork,
+        }
+    }
+
+    /// Whether an approval asks something else, or a sub-graph with this [`Self::document_change`] does other work.
+    pub(super) fn adds_work(self, change: WorkChange) -> bool {
+        !self.compare_actions(|_, _| change != WorkChange::OtherWork)
     }
 
     fn compare_actions(self, compare_documents: impl Fn(&SubGraph, &SubGraph) -> bool) -> bool {

@@ -1,6 +1,7 @@
 //! A revision continues a finished graph with a new document, and repeats only what differs.
 
 mod approvals;
+mod fields;
 mod items;
 mod sub_graphs;
 

@@ -33,7 +33,7 @@ impl Client {
             return self.search(ask, Copies::Harmless, self.preferred(), deadline).await;
         }
         let has_own_key = ask.headers.iter().any(|(name, _)| name.eq_ignore_ascii_case(headers::IDEMPOTENCY_KEY));
-        let may_renew_key = !has_own_key && operation.is_some_and(|operation| operation.may_renew_request_key(body));
+        let may_renew_key = || !has_own_key && operation.is_some_and(|operation| operation.may_renew_request_key(body));
         let mut keys = 0;
         loop {
             let (position, server) = self.position(is_safe, deadline).await?;
@@ -51,7 +51,7 @@ impl Client {
             match self.search(&ask, copies, server, deadline).await {
                 Err(ClientError::Refused(problem)) if problem.problem_type() == ProblemType::RequestExpired => {
                     self.transport.clear_position();
-                    if !may_renew_key || keys == MAX_KEYS {
+                    if !may_renew_key() || keys == MAX_KEYS {
                         return Err(ClientError::OutcomeUnknown(problem.detail));
                     }
                 }

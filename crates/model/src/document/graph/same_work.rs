@@ -111,7 +111,8 @@ mod tests {
 
     #[test]
     fn a_document_above_the_default_size_limit_is_compared() {
-        let large = with_description(&"x".repeat(Limits::default().graph_bytes as usize));
+        let limit = usize::try_from(Limits::default().graph_bytes).expect("it fits");
+        let large = with_description(&"x".repeat(limit));
         assert_eq!(large.work_change_since(&with_description("")), WorkChange::Same);
     }
 }

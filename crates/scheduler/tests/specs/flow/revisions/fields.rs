@@ -87,8 +87,7 @@ fn control_flow_counts_as_work_only_in_a_sub_graph() {
 
 #[test]
 fn every_field_of_a_node_is_classified() {
-    let schema = include_bytes!("../../../../../model/graph.schema.json");
-    let mut schema = document::parse(schema, &Limits::default()).expect("it is JSON");
+    let mut schema = document::parse(document::GRAPH_SCHEMA.as_bytes(), &Limits::default()).expect("it is JSON");
     let fields = ["definitions", "node", "properties"].iter().try_fold(&mut schema, |tree, key| tree.field_mut(key));
     let Some(Value::Map(fields)) = fields.map(|it| &it.value) else { panic!("the schema lists no fields of a node") };
     let classified = [SETTINGS, WORK, CONTROL_FLOW].into_iter().flatten().map(|edit| edit.0).chain(STRUCTURE);

@@ -44,9 +44,15 @@ pub fn unknown_tools(graph: &Tree<'_>, listed: Listed, refuse: impl Fn(&str) -> 
 impl SubGraph {
     /// Visits its nodes at any depth, with paths relative to the sub-graph.
     pub fn for_each_node(&self, mut visit: impl FnMut(&WrittenNode<'_>)) {
-        if let Ok(tree) = read::parse_as(self.document.as_bytes(), &Limits::default(), Format::Json) {
+        if let Some(tree) = self.tree() {
             for_each_node(&tree, None, &mut visit);
         }
+    }
+
+    /// Parses its document without a size limit, because the cluster that accepted it may have raised the defaults.
+    pub(super) fn tree(&self) -> Option<Tree<'_>> {
+        let limits = Limits { graph_bytes: u64::MAX, nodes: u32::MAX, ..Limits::default() };
+        read::parse_as(self.document.as_bytes(), &limits, Format::Json).ok()
     }
 }
 

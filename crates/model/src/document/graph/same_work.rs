@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use super::sub_graph::nodes_of;
-use crate::document::{Format, Tree, Value, read};
-use crate::{Limits, SubGraph};
+use crate::SubGraph;
+use crate::document::{Tree, Value};
 
 /// The fields of a node or of `defaults` that say when, where and how a program runs, but not what it does. Any field
 /// that is not listed counts as work. That includes `after` and `if`, which can take a node out from behind an approval.
@@ -47,12 +47,7 @@ impl SubGraph {
         if self.document == old.document {
             return WorkChange::Same;
         }
-        // Both documents were accepted under the limits of their time, which may be above the defaults.
-        let limits = Limits { graph_bytes: u64::MAX, nodes: u32::MAX, ..Limits::default() };
-        match [old, self].map(|it| read::parse_as(it.document.as_bytes(), &limits, Format::Json)) {
-            [Ok(old), Ok(new)] => compare_graphs(&old, &new),
-            _ => WorkChange::OtherWork,
-        }
+        old.tree().zip(self.tree()).map_or(WorkChange::OtherWork, |(old, new)| compare_graphs(&old, &new))
     }
 }
 
@@ -97,6 +92,7 @@ fn fields(map: &Tree<'_>, skipped: &[&str]) -> BTreeMap<String, String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::Limits;
 
     fn with_description(description: &str) -> SubGraph {
         SubGraph {
@@ -110,9 +106,12 @@ mod tests {
     }
 
     #[test]
-    fn a_document_above_the_default_size_limit_is_compared() {
+    fn a_document_above_the_default_size_limit_is_compared_and_its_nodes_are_visited() {
         let limit = usize::try_from(Limits::default().graph_bytes).expect("it fits");
         let large = with_description(&"x".repeat(limit));
         assert_eq!(large.work_change_since(&with_description("")), WorkChange::Same);
+        let mut visited = 0;
+        large.for_each_node(|_| visited += 1);
+        assert_eq!(visited, 1);
     }
 }

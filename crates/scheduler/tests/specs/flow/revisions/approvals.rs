@@ -186,6 +186,12 @@ fn an_approval_asks_again_for_new_or_changed_work_at_any_depth_of_a_later_sub_gr
 }
 
 #[test]
+fn an_approval_asks_again_if_a_later_sub_graph_gets_other_dependencies_or_another_failure_policy() {
+    assert_asks_again_for(&CLEAN.replace("after: a, ", ""), true);
+    assert_asks_again_for(&format!("on_failure: continue, {CLEAN}"), true);
+}
+
+#[test]
 fn a_sub_graph_with_an_approval_that_never_started_can_get_other_settings_but_not_lose_a_node() {
     let two = format!("{INNER}, again: {{approval: {{prompt: x}}}}");
     specify(&nested(&two, "1"), |p| {

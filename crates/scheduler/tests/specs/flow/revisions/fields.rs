@@ -46,7 +46,7 @@ const WORK: Edits = &[
 const CONTROL_FLOW: Edits =
     &[("if", "'1 == 1'", "run: a"), ("optional", "true", "run: a"), ("when", "none_failed", "run: a")];
 
-/// The fields that every node here has, or that make it another kind of node. The tests of approvals change them.
+/// The fields that an edit here cannot add, because every node has them or they make it another kind of node.
 const STRUCTURE: [&str; 6] = ["after", "approval", "graph", "id", "run", "tool"];
 
 /// Checks whether an earlier approval asks again after each edit, for a node in the graph and for one in a sub-graph.

@@ -159,11 +159,12 @@ impl<'a> Planner<'a> {
             let discards = requested
                 .or_else(|| self.is_outdated(node, own, has_result).then_some(RetryReason::Outdated))
                 .or_else(|| starts.asks.contains(&node).then_some(RetryReason::AsksAgain));
-            let is_corrected = obeys_guards && record.is_corrected(node);
-            own.waits |= is_corrected || starts.guards.contains(&node);
             let (all, touched) = (discards.is_some(), starts.touched.get(&node));
             let lacks_success = !all && !own.follows_late_success && record.lacks_success(node);
             let bypassed = own.bypassed || record.is_declined(node) || lacks_success;
+            // A bypassed node never releases its result, so it would count as corrected in every retry.
+            let is_corrected = obeys_guards && !bypassed && record.is_corrected(node);
+            own.waits |= is_corrected || starts.guards.contains(&node);
             let is_held = obeys_guards && !all && has_result && (own.waits || bypassed);
             // Treat a node that its `when` or an `if` has skipped as done: evaluating that again is no reason to rerun
             // downstream handlers.

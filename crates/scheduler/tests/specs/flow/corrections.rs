@@ -65,6 +65,21 @@ fn an_approval_after_the_corrected_step_asks_again() {
 }
 
 #[test]
+fn a_decided_node_that_its_condition_bypasses_does_not_repeat_the_clean_up_in_each_retry() {
+    let graph = |wanted: &str| {
+        format!(
+            "on_failure: continue, nodes: {{n: {{tool: work}}, a: {{tool: work, if: results.n == {wanted}}},
+                clean: {{tool: work, when: always, after: a}}, last: {{tool: work}}}}"
+        )
+    };
+    specify(&graph("1"), |p| {
+        assert_eq!(p.succeed("n", "1").fail("a").succeed("clean", "0").fail("last").correct("a", "7"), RECORDED);
+        p.revise(&graph("2")).succeed("clean", "0").fail("last");
+        assert_eq!(p.retry(None).running(), ["last"]);
+    });
+}
+
+#[test]
 fn only_a_failed_program_of_a_finished_graph_can_be_corrected() {
     let fields = "on_failure: continue, nodes: {a: {tool: work}, optional: {tool: work, optional: true},
         go: {approval: {prompt: x}}, last: {tool: work}}";

@@ -56,7 +56,9 @@ impl Step<'_> {
             instance.state = state;
         }
         record.counts.shift(from, state, 1);
-        record.continuation_mut().withhold(node, [index]);
+        let continuation = record.continuation_mut();
+        continuation.withhold(node, [index]);
+        continuation.corrected.insert(node, ());
         record.results = ResultIndex::of(record);
         let (run, may_continue) = (record.run, record.state() == GraphState::Failed && !has_failures(record));
         self.emit(Event::Instances { instances: Instances::one(id), from, state, attempt: None });

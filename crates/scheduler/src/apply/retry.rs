@@ -7,6 +7,7 @@ use antfarm_model::{GraphNo, Name, NodeNo, When};
 use antfarm_planted::{Bug, planted};
 
 use super::{Answer, Step};
+use crate::collections::SharedMap;
 use crate::command::{Event, Refusal, RetryCommand};
 use crate::levels::Rule;
 use crate::machine::State;
@@ -131,6 +132,9 @@ pub(super) fn reset(record: &mut GraphRecord, plan: &RetryPlan, obeys_guards: bo
             hold(record, node);
         }
         reset_progress(record, node, unsettled);
+    }
+    if let Some(continuation) = &mut record.continuation {
+        continuation.corrected = SharedMap::default();
     }
     plan.discarded.iter().for_each(|child| discard_child(record, *child));
     plan.resumed.iter().for_each(|child| resume_child(record, *child));

@@ -162,8 +162,7 @@ impl<'a> Planner<'a> {
             let (all, touched) = (discards.is_some(), starts.touched.get(&node));
             let lacks_success = !all && !own.follows_late_success && record.lacks_success(node);
             let bypassed = own.bypassed || record.is_declined(node) || lacks_success;
-            // A bypassed node never releases its result, so it would count as corrected in every retry.
-            let is_corrected = obeys_guards && !bypassed && record.is_corrected(node);
+            let is_corrected = record.is_corrected(node);
             own.waits |= is_corrected || starts.guards.contains(&node);
             let is_held = obeys_guards && !all && has_result && (own.waits || bypassed);
             // Treat a node that its `when` or an `if` has skipped as done: evaluating that again is no reason to rerun
@@ -259,8 +258,7 @@ impl GraphRecord {
 
     /// Whether the node has a result from an operator that its successors have not seen.
     fn is_corrected(&self, node: NodeNo) -> bool {
-        let is_decided = |index| self.instance(node, index)?.closed.last()?.decided.as_ref();
-        self.unreleased(node).is_some_and(|all| all.iter().any(|(index, ())| is_decided(*index).is_some()))
+        self.continuation.as_ref().is_some_and(|it| it.corrected.contains_key(&node))
     }
 
     /// Whether the node's `if` is false, or is false for every item.

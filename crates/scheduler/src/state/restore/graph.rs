@@ -25,6 +25,9 @@ pub(crate) struct Continuation {
     /// that started after one, the fence of that log entry.
     /// An attempt with a lower fence may have had a different item at the same index.
     pub(crate) listed_at: SharedMap<NodeNo, Fence>,
+    /// The nodes with a failed instance that an operator has marked as succeeded since the last run ended. From feature
+    /// level 4.
+    pub(crate) corrected: SharedMap<NodeNo, ()>,
 }
 
 /// Why a restored graph is paused.
@@ -42,6 +45,7 @@ pub(crate) enum RestoredRecord {
     Head { pause: Option<RestorePause>, waived_until: Option<WallTime> },
     Unreleased { node: NodeNo, indexes: Vec<u32> },
     ListedAt(Vec<(NodeNo, Fence)>),
+    Corrected(Vec<NodeNo>),
 }
 
 impl GraphRecord {
@@ -145,6 +149,8 @@ impl GraphRecord {
         }
         let listed_at: Vec<_> = restored.listed_at.iter().map(|(node, fence)| (*node, *fence)).collect();
         records.extend(listed_at.chunks(PER_RECORD).map(|part| RestoredRecord::ListedAt(part.to_vec())));
+        let corrected: Vec<_> = restored.corrected.iter().map(|(node, ())| *node).collect();
+        records.extend(corrected.chunks(PER_RECORD).map(|part| RestoredRecord::Corrected(part.to_vec())));
         records
     }
 }
@@ -163,6 +169,11 @@ impl Continuation {
                         restored.listed_at.insert(node, fence);
                     }
                 }
+                RestoredRecord::Corrected(nodes) => {
+                    for node in nodes {
+                        restored.corrected.insert(node, ());
+                    }
+                }
             }
         }
         (loaded, waived)
@@ -179,6 +190,10 @@ impl Continuation {
 
     pub(crate) fn bytes(&self) -> usize {
         let indexes: usize = self.unreleased.iter().map(|(_, indexes)| indexes.bytes()).sum();
-        allocated(size_of::<Self>()) + self.unreleased.bytes() + indexes + self.listed_at.bytes()
+        allocated(size_of::<Self>())
+            + self.unreleased.bytes()
+            + indexes
+            + self.listed_at.bytes()
+            + self.corrected.bytes()
     }
 }

@@ -200,6 +200,9 @@ impl Carrier<'_, '_> {
                 }
             }
         }
+        for node in restored.corrected.iter().filter_map(|(node, ())| moves.nodes.forward(node.0)) {
+            record.continuation_mut().corrected.insert(NodeNo(node), ());
+        }
         for (node, fence) in restored.listed_at.iter() {
             if let Some(node) = moves.nodes.forward(node.0) {
                 record.continuation_mut().listed_at.insert(NodeNo(node), *fence);

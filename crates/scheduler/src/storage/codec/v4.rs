@@ -18,6 +18,7 @@ use super::v1::values::{AttemptIdV1, InstanceIdV1};
 use super::v2::schedule::ScheduleV2;
 use super::v3::CommandV3;
 use crate::command::{Command, Entry, FlowCommand, LeaseCommand, ResourceCommand, ScheduleCommand};
+use crate::state::RestoredRecord;
 use crate::storage::snapshot::{FilesRecord, FlowRecord, Record, SchedulesRecord, WorkflowRecord};
 use dataset::{DatasetV4, FilesCommandV4};
 use forager::ForagerRecordV4;
@@ -164,6 +165,7 @@ stored_enum! {
         Bundle { digest: [u8; 32], kept_until: u64, datasets: Vec<[u8; 32]> },
         Document(Arc<str>),
         Outbox(Box<OutboxV4>),
+        Corrected(Vec<u32>),
     }
 }
 
@@ -176,7 +178,8 @@ impl Frozen<Record> for RecordV4 {
                 WorkflowRecord::Repeat { .. }
                 | WorkflowRecord::Params(_)
                 | WorkflowRecord::Document(_)
-                | WorkflowRecord::Revision(_),
+                | WorkflowRecord::Revision(_)
+                | WorkflowRecord::Restored(RestoredRecord::Corrected(_)),
             )
             | Record::Outbox(_)
             | Record::Files(FilesRecord::Dataset { .. } | FilesRecord::Bundle { .. }) => true,
@@ -205,6 +208,9 @@ impl Frozen<Record> for RecordV4 {
             }
             Record::Workflow(WorkflowRecord::Params(params)) => Self::Params(params.clone()),
             Record::Workflow(WorkflowRecord::Document(text)) => Self::Document(Arc::clone(text)),
+            Record::Workflow(WorkflowRecord::Restored(RestoredRecord::Corrected(nodes))) => {
+                Self::Corrected(Frozen::freeze(nodes))
+            }
             Record::Outbox(outbox) => Self::Outbox(Frozen::freeze(outbox)),
             Record::Workflow(WorkflowRecord::Revision(revision)) => Self::Revision(Frozen::freeze(revision)),
             Record::Files(FilesRecord::Archive(root)) => Self::Archive(Frozen::freeze(root)),
@@ -225,6 +231,9 @@ impl Frozen<Record> for RecordV4 {
             Self::Repeat { node, count } => Record::Workflow(WorkflowRecord::Repeat { node: node.thaw(), count }),
             Self::Params(params) => Record::Workflow(WorkflowRecord::Params(params)),
             Self::Document(text) => Record::Workflow(WorkflowRecord::Document(text)),
+            Self::Corrected(nodes) => {
+                Record::Workflow(WorkflowRecord::Restored(RestoredRecord::Corrected(nodes.thaw())))
+            }
             Self::Outbox(outbox) => Record::Outbox(outbox.thaw()),
             Self::Revision(revision) => Record::Workflow(WorkflowRecord::Revision(revision.thaw())),
             Self::Archive(root) => Record::Files(FilesRecord::Archive(root.thaw())),

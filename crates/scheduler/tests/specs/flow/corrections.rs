@@ -80,6 +80,21 @@ fn a_decided_node_that_its_condition_bypasses_does_not_repeat_the_clean_up_in_ea
 }
 
 #[test]
+fn a_correction_repeats_the_clean_up_only_once_although_the_node_is_still_held() {
+    let graph = |wait: &str| {
+        format!(
+            "on_failure: continue, nodes: {{a: {{tool: work{wait}}}, clean: {{tool: work, when: always, after: a}},
+                last: {{tool: work}}}}"
+        )
+    };
+    specify(&graph(""), |p| {
+        assert_eq!(p.fail("a").succeed("clean", "0").fail("last").correct("a", "7"), RECORDED);
+        p.revise(&graph(", not_before: 1h")).succeed("clean", "0").fail("last");
+        assert_eq!(p.retry(None).running(), ["last"]);
+    });
+}
+
+#[test]
 fn only_a_failed_program_of_a_finished_graph_can_be_corrected() {
     let fields = "on_failure: continue, nodes: {a: {tool: work}, optional: {tool: work, optional: true},
         go: {approval: {prompt: x}}, last: {tool: work}}";

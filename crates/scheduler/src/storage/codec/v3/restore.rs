@@ -33,4 +33,5 @@ frozen! {
         Unreleased { node: u32, indexes: Vec<u32> },
         ListedAt(nodes: Vec<(u32, u64)>),
     }
+    except RestoredRecord::Corrected(_)
 }

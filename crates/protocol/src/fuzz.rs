@@ -9,10 +9,10 @@ use crate::{
     Codec, Extension, ForagerMessage, InputSource, JsonText, LARGEST_FRAME_BYTES, MAX_MESSAGES, Message, QueenMessage,
 };
 
-/// The most memory that one frame's messages can take: the maximum number of messages, in a growing `Vec`. A few bytes
-/// that encode a range can reach it.
+/// The most memory that one frame's messages can take: the old and the new buffer of a `Vec` that grows to the maximum
+/// number of messages. A few bytes that encode a range can reach it.
 const fn ranges<M>() -> usize {
-    GROWTH * MAX_MESSAGES * size_of::<M>()
+    2 * MAX_MESSAGES * size_of::<M>()
 }
 
 /// The peak memory of a growing `Vec` relative to its contents: the old buffer plus a new one of twice the size.

@@ -42,6 +42,10 @@ pub(crate) fn decode<D: Direction>(frame: &[u8]) -> Result<Vec<D>, DecodeError> 
     let mut messages = Vec::new();
     while !rest.is_empty() {
         Bounded::check("messages in a frame", messages.len() + 1, MAX_MESSAGES).map_err(DecodeError::Unbounded)?;
+        if messages.capacity() > MAX_MESSAGES / 2 {
+            // Doubling the capacity would take more memory than a frame can fill.
+            messages.reserve_exact(MAX_MESSAGES - messages.len());
+        }
         let consumed = D::of_binary(rest, MAX_MESSAGES - messages.len(), &mut messages)?;
         rest = &rest[consumed..];
     }

@@ -1,5 +1,7 @@
 //! Reassembles arguments that arrive in parts, and puts them into the assignments that refer to them.
 
+use std::sync::Arc;
+
 use crate::session::{Command, Task};
 use crate::{ArgsPart, JsonText};
 
@@ -36,10 +38,20 @@ impl LargeArguments {
         Ok(())
     }
 
-    /// Puts the transferred arguments into a task that refers to them. All attempts share one copy of the text.
-    pub(super) fn fill_in(&self, task: &mut Task) -> Result<(), TransferError> {
-        task.command = Command::new(&task.tool, self.complete.clone().ok_or(TransferError::NotSent)?);
-        task.options.transferred_args = false;
+    /// Puts the transferred arguments into the tasks that refer to them. All attempts share one copy of the text, and
+    /// the instances of a range still share their task.
+    pub(super) fn fill_in<'a>(&self, tasks: impl Iterator<Item = &'a mut Arc<Task>>) -> Result<(), TransferError> {
+        let mut latest: Option<(Arc<Task>, Arc<Task>)> = None;
+        for task in tasks.filter(|task| task.options.transferred_args) {
+            let args = self.complete.as_ref().ok_or(TransferError::NotSent)?;
+            latest.take_if(|(of, _)| !Arc::ptr_eq(of, task));
+            let (_, filled) = latest.get_or_insert_with(|| {
+                let mut filled = Task { command: Command::new(&task.tool, args.clone()), ..Task::clone(task) };
+                filled.options.transferred_args = false;
+                (Arc::clone(task), Arc::new(filled))
+            });
+            *task = Arc::clone(filled);
+        }
         Ok(())
     }
 }

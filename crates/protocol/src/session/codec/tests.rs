@@ -18,7 +18,7 @@ pub(super) fn at(level: u16) -> Format {
     Format { codec: Codec::Binary, level: ProtocolLevel(level), frame_bytes: 4 << 20 }
 }
 
-fn attempt(index: u32) -> AttemptRef {
+pub(super) fn attempt(index: u32) -> AttemptRef {
     AttemptRef { graph: GraphNo(1), node: NodeNo(2), index, fence: Fence(77) }
 }
 
@@ -203,6 +203,26 @@ fn transferred_arguments_are_put_into_the_command_and_must_have_been_sent() {
         assert_eq!(refused, Some(TransferError::NotSent.into()));
         frames.insert(0, Format::args_part(ArgsPart { offset: 0, total: args.len(), text: args.to_owned() }));
         assert_eq!(at_forager(format, &frames), [assignment(SHELL_TOOL, args, Options::default()).into()]);
+    }
+}
+
+#[test]
+fn an_array_with_transferred_arguments_shares_one_task() {
+    let first = assignment("t", "null", Options { transferred_args: true, ..Options::default() });
+    let other = Assignment { attempt: attempt(3), ..assignment("u", "null", first.task.options.clone()) };
+    let array = (0..3).map(|index| Assignment { attempt: attempt(index), ..first.clone() });
+    let sent: Vec<ToForager> = array.chain([other]).map(Into::into).collect();
+    for format in [2, 4].map(at) {
+        let mut frames = collect(format.to_forager(&sent));
+        frames.insert(0, Format::args_part(ArgsPart { offset: 0, total: 3, text: "[1]".to_owned() }));
+        let received = at_forager(format, &frames);
+        let tasks = received.iter().map(|message| match message {
+            ToForager::Assign(it) => {
+                (it.task.tool.as_str(), it.task.command.args().as_str(), Arc::strong_count(&it.task))
+            }
+            other => panic!("{other:?} is no assignment"),
+        });
+        assert_eq!(tasks.collect::<Vec<_>>(), [("t", "[1]", 3), ("t", "[1]", 3), ("t", "[1]", 3), ("u", "[1]", 1)]);
     }
 }
 

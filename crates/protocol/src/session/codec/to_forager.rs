@@ -221,13 +221,11 @@ impl ForagerDecoder {
             Incoming::List(assignments) => assignments.into_iter().map(ToForager::Assign).collect(),
             Incoming::Extension(extension) => self.on_extension(extension, frame)?.into_iter().collect(),
         };
-        for message in &mut messages {
-            if let ToForager::Assign(Assignment { task, .. }) = message
-                && task.options.transferred_args
-            {
-                self.arguments.fill_in(Arc::make_mut(task))?;
-            }
-        }
+        let tasks = messages.iter_mut().filter_map(|message| match message {
+            ToForager::Assign(Assignment { task, .. }) => Some(task),
+            _ => None,
+        });
+        self.arguments.fill_in(tasks)?;
         Ok(messages)
     }
 

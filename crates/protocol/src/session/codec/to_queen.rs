@@ -50,7 +50,10 @@ pub fn released_ends(messages: Vec<ForagerMessage>) -> Option<Vec<AttemptEnd>> {
 }
 
 fn of_first_level(messages: Vec<ForagerMessage>) -> Result<Vec<ToQueen>, DecodeError> {
-    let mut converted = Vec::with_capacity(messages.len());
+    const MOST_ATTEMPTS: usize = MAX_MESSAGES + MAX_ATTEMPTS;
+    let count = |message: &_| if let ForagerMessage::Returned(it) = message { it.attempts.len() } else { 1 };
+    let mut converted = Vec::with_capacity(MOST_ATTEMPTS.min(messages.iter().map(count).sum()));
+    let mut latest = None;
     let ended = |attempt, ending| ToQueen::Ended(AttemptEnd::new(attempt, ending));
     for message in messages {
         match message {
@@ -58,15 +61,14 @@ fn of_first_level(messages: Vec<ForagerMessage>) -> Result<Vec<ToQueen>, DecodeE
             ForagerMessage::Heartbeat(it) => converted.push(it.into()),
             ForagerMessage::Accept(it) => converted.push(it.into()),
             ForagerMessage::Log(it) => converted.push(it.into()),
-            ForagerMessage::Result(it) => converted.push(ended(it.attempt, ending_of(it.outcome))),
+            ForagerMessage::Result(it) => converted.push(ended(it.attempt, ending_of(it.outcome, &mut latest))),
             ForagerMessage::Reject(it) => converted.push(ended(it.attempt, Ending::Rejected(it.reason))),
             ForagerMessage::Cancelled(Cancelled { attempt, started }) => {
                 converted.push(ended(attempt, Ending::Cancelled { started }));
             }
             ForagerMessage::Returned(Returned { attempts }) => {
                 let count = converted.len() + attempts.len();
-                Bounded::check("attempts in a frame", count, MAX_MESSAGES + MAX_ATTEMPTS)
-                    .map_err(DecodeError::Unbounded)?;
+                Bounded::check("attempts in a frame", count, MOST_ATTEMPTS).map_err(DecodeError::Unbounded)?;
                 converted.extend(attempts.into_iter().map(|attempt| ended(attempt, Ending::Returned)));
             }
         }
@@ -74,11 +76,16 @@ fn of_first_level(messages: Vec<ForagerMessage>) -> Result<Vec<ToQueen>, DecodeE
     Ok(converted)
 }
 
-fn ending_of(outcome: Outcome) -> Ending {
+/// `latest` is the previous permanent failure's text with and without its prefix, so that the ends of a range share it.
+fn ending_of(outcome: Outcome, latest: &mut Option<(Arc<str>, Arc<str>)>) -> Ending {
     match outcome {
         Outcome::Succeeded { result } => Ending::success(result),
         Outcome::Failed { kind, message } => Ending::Failed(match message.strip_prefix(PERMANENT_FAILURE) {
-            Some(rest) => Failure { kind, message: rest.into(), permanent: true },
+            Some(rest) => {
+                latest.take_if(|(of, _)| !Arc::ptr_eq(of, &message));
+                let (_, rest) = latest.get_or_insert_with(|| (Arc::clone(&message), rest.into()));
+                Failure { kind, message: Arc::clone(rest), permanent: true }
+            }
             None => Failure { kind, message, permanent: false },
         }),
         Outcome::Interrupted => Ending::Interrupted,

@@ -60,14 +60,14 @@ pub struct BackupReceipt {
 }
 
 /// A whole receipt. [`BackupReceipt`] is released, and so cannot gain a field.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[doc(hidden)]
 pub struct Receipt {
     /// What the backup contains.
     #[serde(flatten)]
     pub contents: BackupReceipt,
     /// Whether a second queen had the same digest of the state.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub confirmed: bool,
 }
 
@@ -91,8 +91,16 @@ impl BackupId {
 }
 
 impl Receipt {
-    pub(crate) fn decode(json: &[u8]) -> Option<Self> {
-        serde_json::from_slice(json).ok()
+    /// Returns `None` if the JSON is not a receipt. It reads the text twice, because `flatten` would hold all values in
+    /// memory, at up to 64 times their size.
+    pub fn decode(json: &[u8]) -> Option<Self> {
+        #[derive(Deserialize)]
+        struct Added {
+            #[serde(default)]
+            confirmed: bool,
+        }
+        let Added { confirmed } = serde_json::from_slice(json).ok()?;
+        Some(Self { contents: serde_json::from_slice(json).ok()?, confirmed })
     }
 }
 

@@ -47,10 +47,13 @@ fn fuzzed_credentials_files_yield_only_keys_that_fit_in_a_header() {
 #[test]
 fn fuzzed_backup_receipts_are_refused_or_round_trip() {
     let sample = r#"{"cluster":"ants","wall_ms":7,"graphs":3,"open_graphs":2,"pinned":[1,3]}"#;
-    Target::new(env!("CARGO_MANIFEST_DIR"), "backup_receipts").sample(sample).takes(16).run(
-        Receipt::decode,
-        |_, receipt| {
+    Target::new(env!("CARGO_MANIFEST_DIR"), "backup_receipts")
+        .sample(sample)
+        .sample(sample.replace('}', r#","foragers":2,"confirmed":true}"#))
+        .takes(16)
+        .dense(|elements| sample.replace("[1,", &format!("[{}", "1,".repeat(elements))).into())
+        .dense(|elements| sample.replace('}', &format!("{}}}", r#","":2"#.repeat(elements))).into())
+        .run(Receipt::decode, |_, receipt| {
             assert_eq!(Receipt::decode(&serde_json::to_vec(&receipt).expect("JSON")), Some(receipt));
-        },
-    );
+        });
 }

@@ -20,7 +20,7 @@ pub(super) fn harmed_by_deleting(objects: &MemoryObjects, key: &str) -> Option<S
     verified.sort_unstable();
     let is_confirmed = |index: &&u64| {
         let json = objects.get(&format!("{prefix}/{index}.json"), None, u64::MAX);
-        json.is_some_and(|json| serde_json::from_slice(&json).is_ok_and(|receipt: Receipt| receipt.confirmed))
+        json.is_some_and(|json| Receipt::decode(&json).is_some_and(|receipt| receipt.confirmed))
     };
     let last_confirmed = verified.iter().rfind(is_confirmed);
     let mut kept =

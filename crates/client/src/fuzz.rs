@@ -91,21 +91,21 @@ fn fuzzed_error_bodies_are_parsed_and_formatted_without_panic() {
         );
 }
 
+fn round_trips<T: Serialize + DeserializeOwned + PartialEq + Debug>(bytes: &[u8]) -> bool {
+    let Ok(value) = serde_json::from_slice::<T>(bytes) else { return false };
+    let json = serde_json::to_vec(&value).expect("views are JSON");
+    assert_eq!(serde_json::from_slice::<T>(&json).expect("it was just written"), value);
+    true
+}
+
 #[test]
 fn fuzzed_response_bodies_are_rejected_or_round_trip() {
-    fn round_trips<T: Serialize + DeserializeOwned + PartialEq + Debug>(bytes: &[u8]) -> bool {
-        let Ok(value) = serde_json::from_slice::<T>(bytes) else { return false };
-        let json = serde_json::to_vec(&value).expect("views are JSON");
-        assert_eq!(serde_json::from_slice::<T>(&json).expect("it was just written"), value);
-        true
-    }
     Target::new(FOLDER, "answers")
         .samples([
             r#"{"graphs": [{"id": "g", "state": "running", "submitted_at": "t", "finished_at": null, "nodes": {"total": 1, "waiting": 0, "ready": 1, "assigned": 0, "running": 0, "succeeded": 0, "failed": 0, "expired": 0, "cancelled": 0, "skipped": 0, "needs_decision": 0}, "number": 1, "digest": "d", "on_failure": "continue", "on_deadline": "continue", "warnings": [{"path": "p", "message": "m"}]}], "next": "g"}"#,
             r#"{"nodes": [{"graph": "g", "id": "a", "node": "a", "index": null, "tool": "t", "class": "cpu", "effects": "pure", "state": "ready", "attempts": 0, "failures": 0, "forager": null, "fence": 7, "deadline": null, "not_before": null, "timeout": "1m", "retries": 3, "pin": null, "reason": null, "needs": ["b"], "args": {"x": [1]}, "result": null}]}"#,
             r#"{"results": [{"id": "a[0]", "result": [1, {"x": null}]}], "next": null}"#,
             r#"{"foragers": [{"name": "f", "state": "ready", "incarnation": 1, "slots": 4, "free_slots": 4, "class_slots": {"cpu": 1, "io": null, "model": null}, "open_attempts": {"cpu": 0, "io": 0, "model": 0}, "tools": ["t"], "draining": false, "rejects": 0, "heard_ms_ago": 5}]}"#,
-            r#"{"tools": [{"name": "t", "cost_class": "cpu"}]}"#,
             r#"{"attempts": [{"fence": 1, "epoch": 1, "forager": "f", "state": "open", "manner": null, "assigned_at": "t", "started_at": null, "closed_at": null, "message": null}], "older": [{"state": "closed", "manner": "lost", "count": 3}]}"#,
             r#"{"id": "a", "state": "ready", "reason": "no_forager", "explanation": "e", "change": null, "deadline": null, "foragers": [{"name": "f", "obstacle": "full", "left_ms": 5}]}"#,
             r#"{"cluster_id": "c", "leader": 1, "term": 2, "members": [{"id": 1, "role": "leader", "voter": true, "http": "h:1", "raft": "r:1", "term": 2, "last_log_index": 3, "applied_index": 3, "reachable": true, "clock_skew_ms": -1}], "commit_index": 3, "applied_index": 3, "state_digest": "d", "ready": {"cpu": 0, "io": 0, "model": 0}, "open_attempts": 0}"#,
@@ -121,7 +121,6 @@ fn fuzzed_response_bodies_are_rejected_or_round_trip() {
                     round_trips::<NodeList>(bytes),
                     round_trips::<ResultPage>(bytes),
                     round_trips::<ForagerList>(bytes),
-                    round_trips::<ToolDefinitionPage>(bytes),
                     round_trips::<AttemptList>(bytes),
                     round_trips::<ExplanationView>(bytes),
                     round_trips::<Cluster>(bytes),
@@ -130,4 +129,18 @@ fn fuzzed_response_bodies_are_rejected_or_round_trip() {
             },
             |_, ()| (),
         );
+}
+
+/// `flatten` holds a tool's manifest and its unknown fields as a tree, where two brackets take 128 bytes.
+#[test]
+fn fuzzed_pages_of_tools_are_rejected_or_round_trip() {
+    let page = |more: &str| format!(r#"{{"tools": [{{"name": "t", "cost_class": "cpu"{more}}}]}}"#).into_bytes();
+    let nested = format!("{}0{},", "[".repeat(100), "]".repeat(100));
+    Target::new(FOLDER, "pages_of_tools")
+        .samples([page(""), page(r#", "retries": 2, "backoff": {"initial": "1s"}, "rate": "5/s", "added": [1]"#)])
+        .tokens(TOKENS)
+        .takes(72)
+        .dense(move |elements| page(&r#","":2"#.repeat(elements)))
+        .dense(move |elements| page(&format!(r#","":[{}0]"#, nested.repeat(elements))))
+        .run(|bytes| round_trips::<ToolDefinitionPage>(bytes).then_some(()), |_, ()| ());
 }

@@ -24,6 +24,7 @@ mod failover;
 mod feed;
 #[cfg(test)]
 mod fuzz;
+mod garbage;
 #[doc(hidden)]
 pub mod health;
 mod identity;

@@ -20,6 +20,7 @@ use crate::compaction::Compaction;
 use crate::drafts::Drafting;
 use crate::durations::Durations;
 use crate::feed::Feed;
+use crate::garbage::Garbage;
 use crate::lineage::Lineage;
 use crate::log_store::LogStore;
 use crate::membership::Removed;
@@ -40,6 +41,7 @@ pub(crate) struct StateMachine {
     pub(crate) drafting: Drafting,
     files: SnapshotFiles,
     env: Env,
+    garbage: Garbage,
     floor_bytes: u64,
     last: Option<LogId>,
     membership: Arc<StoredMembership>,
@@ -73,6 +75,7 @@ impl StateMachine {
             drafting: Drafting::new(env.clone(), feed.clone()),
             compaction: Compaction::new(env.clone(), files.clone()),
             checkpoints: Checkpoints::new(env.clone(), feed.clone()),
+            garbage: Garbage::new(env.clone()),
             feed,
             files,
             env,
@@ -134,7 +137,7 @@ impl StateMachine {
                     if waited > SLOW_OPERATION { "decoding a graph" } else { "applying an entry" },
                 );
                 if !removed.is_empty() {
-                    self.free(removed);
+                    self.garbage.free(removed);
                 }
                 Ok(Some(outcome))
             }
@@ -170,12 +173,6 @@ impl StateMachine {
                 "state machine was busy"
             );
         }
-    }
-
-    /// Drops a possibly large value on a blocking thread, so that freeing it delays no entry.
-    fn free(&self, garbage: impl Send + 'static) {
-        let env = self.env.clone();
-        self.env.spawn(async move { env.blocking(|| drop(garbage)).await });
     }
 
     /// Advances past a membership entry. Ignores the entry at index 0 (the initial configuration), which a new `State`
@@ -279,7 +276,7 @@ impl RaftStateMachine<Types> for StateMachine {
         let applied = state.applied().index;
         let former = may_block(|| self.feed.install(state));
         may_block(|| self.drafting.clear(applied));
-        self.free(former);
+        self.garbage.free(former);
         self.last = meta.last_log_id;
         self.membership = Arc::new(meta.last_membership.clone());
         self.publish_identity();

@@ -216,11 +216,9 @@ fn an_array_with_transferred_arguments_shares_one_task() {
         let mut frames = collect(format.to_forager(&sent));
         frames.insert(0, Format::args_part(ArgsPart { offset: 0, total: 3, text: "[1]".to_owned() }));
         let received = at_forager(format, &frames);
-        let tasks = received.iter().map(|message| match message {
-            ToForager::Assign(it) => {
-                (it.task.tool.as_str(), it.task.command.args().as_str(), Arc::strong_count(&it.task))
-            }
-            other => panic!("{other:?} is no assignment"),
+        let tasks = received.iter().map(|message| {
+            let ToForager::Assign(Assignment { task, .. }) = message else { panic!("it is an assignment") };
+            (task.tool.as_str(), task.command.args().as_str(), Arc::strong_count(task))
         });
         assert_eq!(tasks.collect::<Vec<_>>(), [("t", "[1]", 3), ("t", "[1]", 3), ("t", "[1]", 3), ("u", "[1]", 1)]);
     }

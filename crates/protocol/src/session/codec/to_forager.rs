@@ -114,6 +114,10 @@ fn as_assignment(message: &ToForager) -> Option<&Assignment> {
     if let ToForager::Assign(assignment) = message { Some(assignment) } else { None }
 }
 
+fn task_mut(message: &mut ToForager) -> Option<&mut Arc<Task>> {
+    if let ToForager::Assign(assignment) = message { Some(&mut assignment.task) } else { None }
+}
+
 /// The released messages that stand for a run of messages.
 #[derive(Default)]
 struct Split<'a> {
@@ -221,11 +225,7 @@ impl ForagerDecoder {
             Incoming::List(assignments) => assignments.into_iter().map(ToForager::Assign).collect(),
             Incoming::Extension(extension) => self.on_extension(extension, frame)?.into_iter().collect(),
         };
-        let tasks = messages.iter_mut().filter_map(|message| match message {
-            ToForager::Assign(Assignment { task, .. }) => Some(task),
-            _ => None,
-        });
-        self.arguments.fill_in(tasks)?;
+        self.arguments.fill_in(messages.iter_mut().filter_map(task_mut))?;
         Ok(messages)
     }
 

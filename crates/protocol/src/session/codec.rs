@@ -8,6 +8,7 @@ mod announced;
 mod arguments;
 #[cfg(test)]
 mod fuzz;
+mod latest;
 mod lists;
 #[cfg(test)]
 mod tests;

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use super::latest::Latest;
 use crate::session::{Command, Task};
 use crate::{ArgsPart, JsonText};
 
@@ -41,16 +42,14 @@ impl LargeArguments {
     /// Puts the transferred arguments into the tasks that refer to them. All attempts share one copy of the text, and
     /// the instances of a range still share their task.
     pub(super) fn fill_in<'a>(&self, tasks: impl Iterator<Item = &'a mut Arc<Task>>) -> Result<(), TransferError> {
-        let mut latest: Option<(Arc<Task>, Arc<Task>)> = None;
+        let mut latest = Latest::default();
         for task in tasks.filter(|task| task.options.transferred_args) {
             let args = self.complete.as_ref().ok_or(TransferError::NotSent)?;
-            latest.take_if(|(of, _)| !Arc::ptr_eq(of, task));
-            let (_, filled) = latest.get_or_insert_with(|| {
+            *task = latest.convert(task, || {
                 let mut filled = Task { command: Command::new(&task.tool, args.clone()), ..Task::clone(task) };
                 filled.options.transferred_args = false;
-                (Arc::clone(task), Arc::new(filled))
+                Arc::new(filled)
             });
-            *task = Arc::clone(filled);
         }
         Ok(())
     }

@@ -14,8 +14,7 @@ fn frame_with_range(ending: Ending, count: usize) -> Vec<u8> {
     let range = (0..).map(|index| TaskResult { attempt: attempt(index), ..first.clone() }.into());
     let returned = Returned { attempts: vec![attempt(0), attempt(1)] }.into();
     let messages: Vec<ForagerMessage> = range.take(count.min(MAX_MESSAGES - 1)).chain([returned]).collect();
-    let mut frames = Codec::Binary.small_frames(messages, at(1).frame_bytes).expect("the messages are small");
-    frames.next().expect("there is a frame").expect("the messages are small").into_bytes()
+    Codec::Binary.encode(&messages, at(1).frame_bytes).expect("the messages are small").remove(0).into_bytes()
 }
 
 #[test]

@@ -7,6 +7,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use super::announced::Announced;
 use super::arguments::LargeArguments;
+use super::latest::Latest;
 use super::lists::{self, Record};
 use super::{Carrier, Format, FrameError, Frames, Incoming, misdirected};
 use crate::session::{Acceptance, Assignment, Command, Files, Options, Task, ToForager, is_default};
@@ -120,18 +121,18 @@ fn task_mut(message: &mut ToForager) -> Option<&mut Arc<Task>> {
 
 /// The released messages that stand for a run of messages.
 #[derive(Default)]
-struct Split<'a> {
+struct Split {
     extensions: Vec<Extension>,
     keys: Vec<AttemptKey>,
     with_slot: Vec<AttemptRef>,
     once_started: Vec<AttemptRef>,
     messages: Vec<QueenMessage>,
     /// The latest task in its released form, which the instances of an array share.
-    latest: Option<(&'a Arc<Task>, Arc<Work>)>,
+    latest: Latest<Task, Work>,
 }
 
-impl<'a> Split<'a> {
-    fn add(&mut self, message: &'a ToForager) {
+impl Split {
+    fn add(&mut self, message: &ToForager) {
         match message {
             ToForager::Welcome(it) => self.messages.push(it.clone().into()),
             ToForager::HeartbeatAck(it) => self.messages.push((*it).into()),
@@ -150,13 +151,12 @@ impl<'a> Split<'a> {
         }
     }
 
-    fn assign(&mut self, assignment: &'a Assignment) {
+    fn assign(&mut self, assignment: &Assignment) {
         let Assignment { epoch, incarnation, attempt, attempt_number, deadline_ms, ref item_key, ref task } =
             *assignment;
         self.keys.extend(item_key.iter().map(|key| AttemptKey { attempt, key: key.to_string() }));
         self.announce(attempt, &task.options);
-        self.latest.take_if(|(latest, _)| !Arc::ptr_eq(latest, task));
-        let work = Arc::clone(&self.latest.get_or_insert_with(|| (task, Arc::new(released_work(task)))).1);
+        let work = self.latest.convert(task, || Arc::new(released_work(task)));
         self.messages.push(Assign { epoch, incarnation, attempt, attempt_number, deadline_ms, work }.into());
     }
 
@@ -230,7 +230,7 @@ impl ForagerDecoder {
     }
 
     fn join(&mut self, messages: Vec<QueenMessage>) -> Vec<ToForager> {
-        let mut latest = None;
+        let mut latest = Latest::default();
         let joined = messages.into_iter().map(|message| match message {
             QueenMessage::Welcome(it) => it.into(),
             QueenMessage::HeartbeatAck(it) => it.into(),
@@ -248,17 +248,14 @@ impl ForagerDecoder {
     }
 
     /// `latest` is the previous assignment's task in both forms, so that the instances of a range share it.
-    fn assignment(&self, assign: Assign, latest: &mut Option<(Arc<Work>, Arc<Task>)>) -> Assignment {
+    fn assignment(&self, assign: Assign, latest: &mut Latest<Work, Task>) -> Assignment {
         let Assign { epoch, incarnation, attempt, attempt_number, deadline_ms, work } = assign;
         let (announced, none) = (self.announced.find(&attempt), Options::default());
         let options = announced.map_or(&none, |it| &it.options);
-        latest.take_if(|(of, task)| !Arc::ptr_eq(of, &work) || task.options != *options);
-        let (_, task) = latest.get_or_insert_with(|| {
-            let task = Arc::new(task_of(Work::clone(&work), options.clone()));
-            (work, task)
-        });
+        latest.forget_if(|task| task.options != *options);
+        let task = latest.convert(&work, || Arc::new(task_of(Work::clone(&work), options.clone())));
         let item_key = announced.and_then(|it| it.item_key.clone());
-        Assignment { epoch, incarnation, attempt, attempt_number, deadline_ms, item_key, task: Arc::clone(task) }
+        Assignment { epoch, incarnation, attempt, attempt_number, deadline_ms, item_key, task }
     }
 
     fn on_extension(&mut self, extension: Extension, frame: &[u8]) -> Result<Option<ToForager>, FrameError> {

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use antfarm_model::{PERMANENT_FAILURE, ProtocolLevel, ResourceUsage};
 
+use super::latest::Latest;
 use super::lists::{self, Record};
 use super::{Carrier, Format, FrameError, Frames, Incoming, misdirected};
 use crate::session::{AttemptEnd, Details, Ending, Failure, Profile, ToQueen};
@@ -53,7 +54,7 @@ fn of_first_level(messages: Vec<ForagerMessage>) -> Result<Vec<ToQueen>, DecodeE
     const MOST_ATTEMPTS: usize = MAX_MESSAGES + MAX_ATTEMPTS;
     let count = |message: &_| if let ForagerMessage::Returned(it) = message { it.attempts.len() } else { 1 };
     let mut converted = Vec::with_capacity(MOST_ATTEMPTS.min(messages.iter().map(count).sum()));
-    let mut latest = None;
+    let mut latest = Latest::default();
     let ended = |attempt, ending| ToQueen::Ended(AttemptEnd::new(attempt, ending));
     for message in messages {
         match message {
@@ -77,15 +78,11 @@ fn of_first_level(messages: Vec<ForagerMessage>) -> Result<Vec<ToQueen>, DecodeE
 }
 
 /// `latest` is the previous permanent failure's text with and without its prefix, so that the ends of a range share it.
-fn ending_of(outcome: Outcome, latest: &mut Option<(Arc<str>, Arc<str>)>) -> Ending {
+fn ending_of(outcome: Outcome, latest: &mut Latest<str, str>) -> Ending {
     match outcome {
         Outcome::Succeeded { result } => Ending::success(result),
         Outcome::Failed { kind, message } => Ending::Failed(match message.strip_prefix(PERMANENT_FAILURE) {
-            Some(rest) => {
-                latest.take_if(|(of, _)| !Arc::ptr_eq(of, &message));
-                let (_, rest) = latest.get_or_insert_with(|| (Arc::clone(&message), rest.into()));
-                Failure { kind, message: Arc::clone(rest), permanent: true }
-            }
+            Some(rest) => Failure { kind, message: latest.convert(&message, || rest.into()), permanent: true },
             None => Failure { kind, message, permanent: false },
         }),
         Outcome::Interrupted => Ending::Interrupted,

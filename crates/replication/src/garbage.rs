@@ -1,8 +1,8 @@
 //! Frees large values in the background, on one thread at a time.
 //!
 //! The consensus runtime cannot limit its blocking threads, because [`may_block`](crate::blocking::may_block) needs one
-//! to run the other tasks. With a blocking call for each value, a replayed log of deletions would start hundreds of
-//! threads, whose stacks count towards `RLIMIT_DATA`.
+//! to run the other tasks. With a blocking call for each value, a replayed log of deletions could start a thread for
+//! each, and their stacks count towards `RLIMIT_DATA`.
 
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -31,12 +31,11 @@ impl Garbage {
 
     /// Drops a possibly large value on a blocking thread, so that freeing it delays no entry.
     pub(crate) fn free(&self, value: impl Send + 'static) {
-        let this = self.clone();
-        self.env.spawn(async move {
-            if this.add(Box::new(value)) {
-                this.env.clone().blocking(move || std::iter::from_fn(|| this.take()).for_each(drop)).await;
-            }
-        });
+        if self.add(Box::new(value)) {
+            let (env, this) = (self.env.clone(), self.clone());
+            let drop_all = move || std::iter::from_fn(|| this.take()).for_each(drop);
+            self.env.spawn(async move { env.blocking(drop_all).await });
+        }
     }
 
     /// Returns whether the caller must start the thread.

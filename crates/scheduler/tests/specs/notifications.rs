@@ -180,3 +180,21 @@ fn a_schedule_is_late_behind_a_stuck_run_or_after_expect_within_but_not_while_it
         assert_eq!(cluster.report(), None, "a pause is no recovery");
     }
 }
+
+#[test]
+fn expect_within_counts_from_the_last_run_that_a_pause_skipped() {
+    let mut cluster = Cluster::with_expectation(Some(Span::from_secs(15)));
+    cluster.apply(vec![on_s(ScheduleCommand::Pause)]);
+    cluster.fire_after(61);
+    cluster.apply(vec![on_s(ScheduleCommand::Resume)]);
+    assert_eq!(cluster.report(), None, "the skipped runs are not recorded yet");
+    for seconds in [0, 10] {
+        cluster.fire_after(seconds);
+        assert_eq!(cluster.report(), None);
+    }
+    cluster.fire_after(5);
+    assert_eq!(cluster.report(), Some(HealthStatus::Late));
+
+    cluster.apply(vec![on_s(ScheduleCommand::Pause), on_s(ScheduleCommand::Resume)]);
+    assert_eq!(cluster.health().0, HealthStatus::Late, "this pause skipped no run");
+}

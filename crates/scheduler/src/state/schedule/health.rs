@@ -89,7 +89,7 @@ impl ScheduleRecord {
     pub fn health(&self, now: WallTime) -> Health {
         let streak = self.history.iter().fold(self.earlier, Streak::then);
         let since = streak.last_success.unwrap_or(self.created_at);
-        let overdue = self.expect_within.filter(|within| since.plus(*within) < now);
+        let overdue = self.expect_within.filter(|within| since.max(self.paused_until()).plus(*within) < now);
         let overdue =
             overdue.map(|within| format!("no run has succeeded since {since}, and expect_within is {within}"));
         let late = self.stuck_run(now).or(overdue).filter(|_| !self.is_paused());
@@ -108,6 +108,16 @@ impl ScheduleRecord {
         let current = Reported { status: health.status, last_success: health.streak.last_success };
         let is_news = current.status != HealthStatus::Ok || current.last_success > self.reported.last_success;
         (is_news && current.status != self.reported.status && !self.is_paused()).then_some(current)
+    }
+
+    /// The latest time at which a pause or a restore kept a scheduled run from starting. A pause that skipped no run
+    /// does not count, so that frequent short ones cannot hide a late schedule.
+    fn paused_until(&self) -> WallTime {
+        let skipped = self.history.iter().filter(|entry| {
+            entry.kind == RunKind::Scheduled
+                && matches!(entry.outcome, RunOutcome::Skipped(SkipReason::Paused | SkipReason::Restored))
+        });
+        skipped.map(|entry| entry.times.last).chain(self.resumed_at).max().unwrap_or(WallTime(0))
     }
 
     fn latest_failure(&self, failures: u64) -> Option<String> {

@@ -88,6 +88,8 @@ pub enum Rule {
     Datasets,
     /// The state holds an outbox for notifications, and how the runs ended that have left a schedule's history.
     Notifications,
+    /// An attempt that the backup lacks is counted, and closed at the current time, when its result arrives.
+    CountedLateResults,
 }
 
 impl Rule {
@@ -131,6 +133,7 @@ impl Rule {
             | Self::StoreUpkeep
             | Self::Datasets
             | Self::Notifications
+            | Self::CountedLateResults
             | Self::AnySucceeded => FeatureLevel::V4,
         }
     }

@@ -11,8 +11,8 @@ use crate::command::{AttemptOutcome, Command, Refusal};
 use crate::levels::Rule;
 use crate::machine::State;
 use crate::state::{
-    Attempt, AttemptId, Attempts, CancelReason, ClosedAttempt, Ending, FailureKind, ForagerRecord, InstanceId,
-    InstanceState, Instances, Reply, Shape,
+    Attempt, AttemptId, Attempts, CancelReason, ClosedAttempt, Ending, FailureKind, ForagerRecord, Instance,
+    InstanceId, InstanceState, Instances, Reply, Shape,
 };
 
 impl Step<'_> {
@@ -203,8 +203,14 @@ impl Step<'_> {
         if outcome.result().is_none() || !accepts(self.state, &id) {
             return false;
         }
-        if let Some(last) = self.instance_mut(id.instance).and_then(|instance| instance.history_mut().closed.last_mut())
+        let (is_counted, now) = (self.state.follows(Rule::CountedLateResults), self.wall());
+        if let Some(history) = self.instance_mut(id.instance).map(Instance::history_mut)
+            && let Some(last) = history.closed.last_mut()
         {
+            if is_counted && (last.fence, last.forager) != (id.fence, forager) {
+                history.attempts = history.attempts.saturating_add(1);
+                last.closed_at = now;
+            }
             (last.fence, last.forager, last.ending) = (id.fence, forager, ending_of(outcome, None));
         }
         self.store_result(&id.into(), forager, outcome);

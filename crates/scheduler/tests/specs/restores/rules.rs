@@ -130,6 +130,23 @@ fn a_late_result_resolves_an_item_of_a_literal_list_even_if_the_backup_lacks_the
 }
 
 #[test]
+fn a_late_result_counts_as_an_attempt_only_if_the_backup_lacks_it() {
+    for (level, counts) in [(FeatureLevel::V3, [1, 0]), (FeatureLevel::V4, [1, 1])] {
+        let (old, forager) = running_at(level, "first: {tool: pay}, second: {tool: pay, after: [first]}");
+        let mut cluster = restored(&old, NOW, 0);
+        work_after(&mut cluster, Span(LEASE.0 + 1));
+        let attempts = [old.open(forager)[0], post_backup_attempt(&old, "second", 0)];
+        for attempt in attempts {
+            cluster.succeed(forager, attempt, "1").expect("it needs a decision");
+        }
+        let graph = cluster.state.graph(G).expect("it is kept");
+        let instances = attempts.map(|attempt| graph.instance(attempt.instance.node, 0).expect("it exists"));
+        assert_eq!(instances.map(|instance| instance.attempts), counts);
+        assert_eq!(instances[1].closed[0].closed_at == cluster.state.wall(), level == FeatureLevel::V4);
+    }
+}
+
+#[test]
 fn after_a_restore_a_for_each_node_needs_no_item_decisions_if_retried_early_or_if_its_list_is_empty() {
     for (list, retries) in [("[1, 2]", true), ("[]", false)] {
         let (_, mut cluster, _) = old_and_restored(FOR_EACH);

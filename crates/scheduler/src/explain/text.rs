@@ -176,10 +176,10 @@ impl Explanation {
             Reason::DeadlineHeld => format!("`antfarm graph resume {graph} --deadlines waive|expire` resumes it"),
             Reason::DeadlinePassed => "it expires shortly".into(),
             Reason::NoForagerWithTool { tool, .. } if tool.as_str() == SHELL_TOOL => {
-                "set `allow_shell = true` on a forager and restart it, or use `antfarm dev --allow-shell`".into()
+                "set `allow_shell = true` on a forager and reload it, or use `antfarm dev --allow-shell`".into()
             }
             Reason::NoForagerWithTool { tool, .. } => {
-                format!("add {tool} to the tools of a forager and restart it, or start a forager that has it")
+                format!("add {tool} to the tools of a forager and reload it, or start a forager that has it")
             }
             Reason::PinNotMet { forager, obstacle } => obstacle.remedy(forager),
             Reason::NoForagerAvailable { obstacles, .. } => {
@@ -197,7 +197,7 @@ impl Explanation {
             Reason::GraphAtLimit { .. } => "an attempt of the graph ends".into(),
             Reason::ToolBlocked { blockers, .. } | Reason::GraphBlocked { blockers, .. } => release(blockers.first()?),
             Reason::NoForagerWithLabels { .. } => {
-                "set them under `[labels]` on a forager with the tool and restart it".into()
+                "set them under `[labels]` on a forager with the tool and reload it".into()
             }
             Reason::NoForagerWithSecrets { missing, .. } => missing.remedy(),
             Reason::NoForagerWithStore { has_store, .. } => {
@@ -356,8 +356,8 @@ impl Obstacle {
     fn remedy(self, forager: &Name) -> String {
         match self {
             Self::Unknown => format!("start a forager named {forager}"),
-            Self::LacksTool => format!("add the tool to the configuration of {forager} and restart it"),
-            Self::LacksLabels => format!("set the required `[labels]` on {forager} and restart it"),
+            Self::LacksTool => format!("add the tool to the configuration of {forager} and reload it"),
+            Self::LacksLabels => format!("set the required `[labels]` on {forager} and reload it"),
             Self::LacksStore => {
                 format!("set or correct `[store]` on {forager}, or repair the store; `antfarm store status` shows why")
             }

@@ -111,9 +111,9 @@ fn explain_names_the_missing_labels() {
     assert_eq!(cluster.work(), [""; 0]);
     expect![[r#"
         no_forager_with_labels: no forager with the tool work has the required labels: gpu="a100"
-          → set them under `[labels]` on a forager with the tool and restart it
+          → set them under `[labels]` on a forager with the tool and reload it
         pin_not_met: it is pinned to forager x, which lacks a label that the node requires
-          → set the required `[labels]` on x and restart it
+          → set the required `[labels]` on x and reload it
     "#]]
     .assert_eq(&["a", "b"].map(|node| cluster.explain("g", node)).concat());
 }
@@ -134,7 +134,7 @@ fn explain_names_a_lost_forager_if_only_that_one_has_the_required_labels() {
         no_forager_available: no forager with the tool work can take it: y is lost
           → start y, or repair its connection to the queens
         no_forager_with_labels: no forager with the tool work has the required labels: gpu="a100" zone="b"
-          → set them under `[labels]` on a forager with the tool and restart it
+          → set them under `[labels]` on a forager with the tool and reload it
         about_to_be_assigned: it is about to be assigned
           → nothing needs to be done
     "#]]

@@ -15,9 +15,9 @@ fn explain_names_the_tool_that_no_forager_has() {
     cluster.lose(one);
     expect![[r#"
         no_forager_with_tool: no forager has the tool new
-          → add new to the tools of a forager and restart it, or start a forager that has it
+          → add new to the tools of a forager and reload it, or start a forager that has it
         no_forager_with_tool: no forager has the tool rare any more (lost: one)
-          → add rare to the tools of a forager and restart it, or start a forager that has it
+          → add rare to the tools of a forager and reload it, or start a forager that has it
     "#]]
     .assert_eq(&(before + &cluster.explain("g", "b")));
 }
@@ -47,7 +47,7 @@ fn explain_reports_why_an_instance_cannot_run_on_the_forager_it_is_pinned_to() {
         pin_not_met: it is pinned to forager three, which has never registered, or was removed
           → start a forager named three
         pin_not_met: it is pinned to forager two, which does not have the tool
-          → add the tool to the configuration of two and restart it
+          → add the tool to the configuration of two and reload it
         about_to_be_assigned: it is about to be assigned
           → nothing needs to be done
         pin_not_met: it is pinned to forager two, which has no free slot

@@ -58,6 +58,18 @@ def run(cluster, *arguments, text=""):
     return subprocess.run(command, input=text, capture_output=True, text=True, check=False)
 
 
+def test_graph_logs_counts_the_silent_instances_and_says_if_no_instance_is_selected():
+    nodes = {"loud": {"run": "echo hello >&2"}, "silent": {"run": "true", "array": {"count": 3}}}
+    with dev(queens=1, foragers=1, default=False) as cluster:
+        assert run(cluster, "submit", "-", "--wait", text=json.dumps({"id": "g", "nodes": nodes})).returncode == 0
+        logs = run(cluster, "graph", "logs", "g")
+        assert logs.stdout == "loud | hello\n"
+        assert logs.stderr == "no log for 3 instances: nothing was written, or the log was removed\n"
+        failed = run(cluster, "graph", "logs", "g", "--state=failed")
+        assert failed.stdout == ""
+        assert failed.stderr == "no instance with an attempt has failed; see `antfarm graph show g`\n"
+
+
 def test_an_owner_learns_of_a_failed_graph_and_of_a_schedule_that_fails_and_recovers():
     with receiver() as (url, requests), dev(queens=1, foragers=1, args=["--notify", url], default=False) as cluster:
         server = cluster.client.servers[0]

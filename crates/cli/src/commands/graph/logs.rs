@@ -6,9 +6,10 @@ use clap::Args;
 use futures_util::{StreamExt as _, stream};
 use serde_json::json;
 
-use crate::commands::node::logs::read_log;
+use crate::commands::node::logs::{Log, read_log};
 use crate::console::Console;
 use crate::exit::Exit;
+use crate::output::words;
 use crate::pages;
 
 /// How many logs are read at once.
@@ -30,22 +31,30 @@ pub(super) struct Logs {
 
 impl Logs {
     pub(super) async fn run(&self, client: &Client, console: &Console) -> anyhow::Result<Exit> {
-        let (graph, mut printed) = (self.id.as_str(), false);
+        let (graph, mut without_log) = (self.id.as_str(), 0);
         let instances = self.attempted(client).await?;
+        if instances.is_empty() {
+            console.info(&match self.state.as_deref().map(words::state_phrase) {
+                Some(state) => format!("no instance with an attempt {state}; see `antfarm graph show {graph}`"),
+                None => "no instance has had an attempt so far".to_owned(),
+            });
+        }
         let reads = instances.iter().map(async |node| (node, latest_log(client, graph, node).await));
         let mut logs = stream::iter(reads).buffered(CONCURRENCY);
         while let Some((node, log)) = logs.next().await {
             match log {
-                Ok((fence, log, incomplete)) => {
-                    printed |= !log.is_empty();
-                    print(console, (graph, node, fence), &log, incomplete)?;
+                Ok(Some((fence, Log::Found { bytes, incomplete }))) => {
+                    without_log += u64::from(bytes.is_empty());
+                    print(console, (graph, node, fence), &bytes, incomplete)?;
                 }
+                Ok(None | Some((_, Log::Missing { .. }))) => without_log += 1,
                 Err(ClientError::Refused(problem)) => console.notice(&format!("{node}: {}", problem.detail)),
                 Err(error) => return Err(error.into()),
             }
         }
-        if !printed {
-            console.info("no attempt has logged anything so far");
+        if without_log > 0 {
+            let count = words::count(without_log, "instance");
+            console.info(&format!("no log for {count}: nothing was written, or the log was removed"));
         }
         Ok(Exit::Done)
     }
@@ -73,10 +82,10 @@ impl Logs {
     }
 }
 
-async fn latest_log(client: &Client, graph: &str, node: &str) -> Result<(u64, Vec<u8>, bool), ClientError> {
+async fn latest_log(client: &Client, graph: &str, node: &str) -> Result<Option<(u64, Log)>, ClientError> {
     let attempts = client.list_attempts(graph, node).await?.attempts;
-    let Some(fence) = attempts.last().map(|attempt| attempt.fence) else { return Ok(Default::default()) };
-    read_log(client, graph, node, fence).await.map(|(log, incomplete)| (fence, log, incomplete))
+    let Some(fence) = attempts.last().map(|attempt| attempt.fence) else { return Ok(None) };
+    Ok(Some((fence, read_log(client, graph, node, fence).await?)))
 }
 
 fn print(

@@ -5,7 +5,7 @@ mod follow;
 use std::io::IsTerminal;
 use std::num::NonZeroUsize;
 
-use antfarm_client::api::ProblemType;
+use antfarm_client::api::{LogState, ProblemType};
 use antfarm_client::views::{AttemptList, LogChunkView};
 use antfarm_client::{Client, ClientError, Problem};
 use clap::Args;
@@ -90,7 +90,10 @@ impl Logs {
                 hints::path(graph, node)
             )));
         };
-        let (mut log, incomplete) = read_log(client, graph, node, fence).await?;
+        let (mut log, incomplete) = match read_log(client, graph, node, fence).await? {
+            Log::Found { bytes, incomplete } => (bytes, incomplete),
+            Log::Missing { detail } => return Err(not_found(detail).into()),
+        };
         if console.json() {
             print_json(console, &self.node, fence, &log, incomplete)?;
         } else {
@@ -129,32 +132,46 @@ impl Logs {
     }
 }
 
+/// An attempt's whole log.
+pub(crate) enum Log {
+    Found {
+        bytes: Vec<u8>,
+        incomplete: bool,
+    },
+    /// The program wrote nothing, or the log was removed.
+    Missing {
+        detail: String,
+    },
+}
+
 /// Reads an attempt's whole log in chunks, so that `--timeout` applies to each small request and a slow link does not
-/// fail. Also returns whether the log may be incomplete.
-pub(crate) async fn read_log(
-    client: &Client,
-    graph: &str,
-    node: &str,
-    fence: u64,
-) -> Result<(Vec<u8>, bool), ClientError> {
-    let (mut log, mut offset, mut incomplete) = (Vec::new(), 0, false);
+/// fail.
+pub(crate) async fn read_log(client: &Client, graph: &str, node: &str, fence: u64) -> Result<Log, ClientError> {
+    let (mut bytes, mut offset, mut incomplete) = (Vec::new(), 0, false);
     for _ in 0..LogChunkView::MAX_PER_LOG {
         let chunk = match client.log_chunk(graph, node, fence, offset).await {
             // A 0.1.0 queen returns 404 because it cannot serve chunks, so request the whole log. If the attempt is
             // unknown instead, this request fails too.
-            Err(error) if error.is_not_found() => return Ok((client.log(graph, node, fence).await?.into(), false)),
+            Err(error) if error.is_not_found() => {
+                return Ok(Log::Found { bytes: client.log(graph, node, fence).await?.into(), incomplete: false });
+            }
             chunk => chunk?,
         };
+        let is_missing = chunk.state() == LogState::Missing;
         if let Some(detail) = chunk.detail {
-            return Err(ClientError::Refused(Problem::new(ProblemType::NotFound, detail)));
+            return if is_missing { Ok(Log::Missing { detail }) } else { Err(not_found(detail)) };
         }
-        log.extend(chunk.marked_bytes());
+        bytes.extend(chunk.marked_bytes());
         (offset, incomplete) = (chunk.next_offset, chunk.incomplete);
         if !chunk.more {
             break;
         }
     }
-    Ok((log, incomplete))
+    Ok(Log::Found { bytes, incomplete })
+}
+
+fn not_found(detail: String) -> ClientError {
+    ClientError::Refused(Problem::new(ProblemType::NotFound, detail))
 }
 
 fn print_json(console: &Console, path: &NodePath, fence: u64, log: &[u8], incomplete: bool) -> anyhow::Result<()> {

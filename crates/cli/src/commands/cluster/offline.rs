@@ -159,7 +159,13 @@ impl Summary {
             ("last entry", format!("index {} in term {}, at {}", self.index, self.term, self.last_write)),
             ("graphs", format!("{}, of which {} open", self.graphs, self.open_graphs)),
             ("open instances", self.open_instances.to_string()),
-            ("need a decision", self.needs_decision.to_string()),
+            (
+                "need a decision",
+                format!(
+                    "{}, before a restore or recovery adds the unfinished irrevocable instances",
+                    self.needs_decision
+                ),
+            ),
             ("open attempts", self.open_attempts.to_string()),
             ("foragers", self.foragers.to_string()),
             ("tools", self.tools.to_string()),

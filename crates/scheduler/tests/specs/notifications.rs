@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use antfarm_model::{CatchUp, CostClass, DrillId, EffectClass, FeatureLevel, Overlap, Span};
 use antfarm_scheduler::{
-    AttemptOutcome, Command, Cursor, DrillCommand, DrillOutcome, FailureKind, HealthStatus, LoadError, NotifyCommand,
-    ScheduleCommand, ScheduleRecord, State,
+    Activation, AttemptOutcome, Command, Cursor, DrillCommand, DrillOutcome, FailureKind, HealthStatus, LoadError,
+    NotifyCommand, RestorePlan, ScheduleCommand, ScheduleRecord, State,
 };
 use expect_test::expect;
 
@@ -42,12 +42,17 @@ impl Cluster {
         lines.collect::<Vec<_>>().concat()
     }
 
-    /// Has a schedule `s` of every 10 s.
     fn with_expectation(expect_within: Option<Span>) -> Self {
-        let (mut cluster, definition) = (Self::notified(), Arc::new(every(10, Overlap::Skip, CatchUp::All)));
-        cluster.apply(vec![Command::Schedule(ScheduleCommand::Apply { definition, bundle: None, expect_within })]);
-        cluster.fire_after(0);
+        let mut cluster = Self::notified();
+        cluster.add_schedule(expect_within);
         cluster
+    }
+
+    /// Adds a schedule `s` of every 10 s.
+    fn add_schedule(&mut self, expect_within: Option<Span>) {
+        let definition = Arc::new(every(10, Overlap::Skip, CatchUp::All));
+        self.apply(vec![Command::Schedule(ScheduleCommand::Apply { definition, bundle: None, expect_within })]);
+        self.fire_after(0);
     }
 
     /// Starts the next run, and lets it fail.
@@ -197,4 +202,39 @@ fn expect_within_counts_from_the_last_run_that_a_pause_skipped() {
 
     cluster.apply(vec![on_s(ScheduleCommand::Pause), on_s(ScheduleCommand::Resume)]);
     assert_eq!(cluster.health().0, HealthStatus::Late, "this pause skipped no run");
+}
+
+#[test]
+fn a_pause_that_skips_no_run_sends_nothing_even_if_the_timing_changes_during_it() {
+    let expect_within = Some(Span::from_secs(15));
+    let mut cluster = Cluster::with_expectation(expect_within);
+    cluster.forager("f", 1, &["noop"]);
+    for _ in 0..2 {
+        cluster.fail_next_run();
+    }
+    assert_eq!(cluster.report(), Some(HealthStatus::Late));
+
+    let definition = Arc::new(every(3_600, Overlap::Skip, CatchUp::All));
+    let change = Command::Schedule(ScheduleCommand::Apply { definition, bundle: None, expect_within });
+    cluster.apply(vec![on_s(ScheduleCommand::Pause), change, on_s(ScheduleCommand::Resume)]);
+    assert_eq!(cluster.report(), None, "it is not known yet whether the pause skipped a run");
+    cluster.fire_after(0);
+    assert_eq!((cluster.health(), cluster.report()), ((HealthStatus::Late, 2), None));
+}
+
+#[test]
+fn expect_within_counts_from_the_last_run_that_a_restore_skipped() {
+    let mut cluster = Cluster::notified();
+    cluster.advance_time(Span::from_secs(300_000_000)); // so that the clock, not the old fences, sets the restore base
+    cluster.add_schedule(Some(Span::from_secs(15)));
+    cluster.state = cluster.state.into_restored(RestorePlan { seed: [1, 2], fence_above: 0 });
+    cluster.elect();
+    cluster.advance_time(Span::from_secs(61));
+    let activation = Activation { now: cluster.now.wall, random: 3, lease_wait: Span(0) };
+    cluster.apply(vec![Command::Activate(activation), on_s(ScheduleCommand::Resume)]);
+    cluster.fire_after(0);
+    assert_eq!(cluster.outcomes(), "300000010..300000060 (6) restored");
+    assert_eq!(cluster.health().0, HealthStatus::Ok);
+    cluster.fire_after(15);
+    assert_eq!(cluster.health().0, HealthStatus::Late);
 }

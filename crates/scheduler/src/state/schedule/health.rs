@@ -102,12 +102,14 @@ impl ScheduleRecord {
     }
 
     /// What must be reported about this health, if anything. Only a new success is a recovery: a failure also leaves
-    /// the streak while its run is retried.
+    /// the streak while its run is retried. After a pause, the verdict is certain only once the leader has recorded
+    /// which runs were skipped.
     #[doc(hidden)]
     pub fn unreported(&self, health: &Health) -> Option<Reported> {
         let current = Reported { status: health.status, last_success: health.streak.last_success };
         let is_news = current.status != HealthStatus::Ok || current.last_success > self.reported.last_success;
-        (is_news && current.status != self.reported.status && !self.is_paused()).then_some(current)
+        let is_certain = !self.is_paused() && self.resumed_at.is_none();
+        (is_news && is_certain && current.status != self.reported.status).then_some(current)
     }
 
     /// The latest time at which a pause or a restore kept a scheduled run from starting. A pause that skipped no run

@@ -67,7 +67,8 @@ def test_graph_logs_counts_the_silent_instances_and_says_if_no_instance_is_selec
         assert logs.stderr == "no log for 3 instances: nothing was written, or the log was removed\n"
         failed = run(cluster, "graph", "logs", "g", "--state=failed")
         assert failed.stdout == ""
-        assert failed.stderr == "no instance with an attempt has failed; see `antfarm graph show g`\n"
+        hint = "no instance with an attempt has failed; `antfarm graph show g --nodes` shows their states\n"
+        assert failed.stderr == hint
 
 
 def test_an_owner_learns_of_a_failed_graph_and_of_a_schedule_that_fails_and_recovers():

@@ -34,8 +34,12 @@ impl Logs {
         let (graph, mut without_log) = (self.id.as_str(), 0);
         let instances = self.attempted(client).await?;
         if instances.is_empty() {
-            console.info(&match self.state.as_deref().map(words::state_phrase) {
-                Some(state) => format!("no instance with an attempt {state}; see `antfarm graph show {graph}`"),
+            console.hint(&match self.state.as_deref().map(words::state_phrase) {
+                Some(state) => {
+                    format!(
+                        "no instance with an attempt {state}; `antfarm graph show {graph} --nodes` shows their states"
+                    )
+                }
                 None => "no instance has had an attempt so far".to_owned(),
             });
         }

@@ -68,7 +68,8 @@ const INAPPLICABLE: &[(&str, &str)] = &[
 ];
 
 #[test]
-fn checkers_catch_mutations_of_simulated_histories() {
+#[ignore = "long: simulates seeds until every kind of record has appeared"]
+fn long_check_checkers_catch_mutations_of_simulated_histories() {
     let mut runs = std::iter::once(sim::history_with_snapshot()).chain((1..=MAX_SEEDS).map(sim::history));
     let (mut histories, mut unwritten) = (Vec::new(), WRITTEN.iter().copied().collect::<BTreeSet<_>>());
     while histories.len() < MIN_HISTORIES || !unwritten.is_empty() {

@@ -45,7 +45,8 @@ pub(in crate::sim) async fn run(call: &ProgramCall) -> ProgramEnd {
 }
 
 #[test]
-fn attachments_reach_their_readers_through_faults_and_a_revision_and_leave_no_garbage() {
+#[ignore = "long: simulates four seeds with files"]
+fn long_check_attachments_reach_their_readers_through_faults_and_a_revision_and_leave_no_garbage() {
     for seed in 1..=4 {
         let plan = Plan::with_features(seed, Features::default().with([Feature::Files]));
         let result = run_script(&plan, async |harness, plan, _| pass_and_revise(harness, plan).await);

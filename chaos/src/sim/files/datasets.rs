@@ -27,7 +27,8 @@ use crate::work::files::download;
 const EXPIRY_TIME: Duration = Duration::from_mins(12);
 
 #[test]
-fn a_dataset_arrives_whole_through_faults_and_only_an_abandoned_one_is_deleted() {
+#[ignore = "long: simulates two seeds with files of several blocks"]
+fn long_check_a_dataset_arrives_whole_through_faults_and_only_an_abandoned_one_is_deleted() {
     for seed in 1..=2 {
         let plan = Plan::with_features(seed, Features::default().with([Feature::Files]));
         let result = run_script(&plan, async |harness, plan, _| send_and_read(harness, plan).await);

@@ -25,7 +25,8 @@ fn report_of_sound(plan: &Plan) -> Box<Report> {
 }
 
 #[test]
-fn the_same_seed_gives_an_identical_trace_although_foragers_use_real_directories() {
+#[ignore = "long: simulates two seeds with files twice"]
+fn long_check_the_same_seed_gives_an_identical_trace_although_foragers_use_real_directories() {
     for plan in [plan(1, [Feature::Schedules]), plan(2, [Feature::Restore])] {
         let [first, second] = [(); 2].map(|()| run(&plan).expect("it runs").trace);
         assert_eq!(first.lines().zip(second.lines()).find(|(one, other)| one != other), None, "seed {}", plan.seed);
@@ -36,7 +37,8 @@ fn the_same_seed_gives_an_identical_trace_although_foragers_use_real_directories
 }
 
 #[test]
-fn twenty_seeds_together_exercise_inputs_downloads_deletions_and_late_writes() {
+#[ignore = "long: simulates up to twenty seeds with files"]
+fn long_check_twenty_seeds_together_exercise_inputs_downloads_deletions_and_late_writes() {
     let mut total = Report::default();
     let complete = (0..20).any(|seed| {
         total.add(&report_of_sound(&plan(seed, [])));
@@ -52,7 +54,8 @@ fn files_violate_no_property_in_a_cluster_that_is_upgraded_and_then_restored() {
 }
 
 #[test]
-fn automatic_backups_are_taken_and_pruned_under_faults_without_harming_a_kept_one() {
+#[ignore = "long: simulates a slow seed twice"]
+fn long_check_automatic_backups_are_taken_and_pruned_under_faults_without_harming_a_kept_one() {
     let plan = plan(7, []);
     report_of_sound(&plan);
     assert!(

@@ -164,6 +164,35 @@ mod tests {
     }
 
     #[test]
+    fn a_late_schedule_is_reported_once_through_leader_kills_but_not_for_its_pause() {
+        let script = async |harness: &Harness, client: &Client, inbox: &Inbox, _| {
+            let verdicts_after_a_failover = async || {
+                let leader = harness.queens().iter().find(|queen| queen.leads()).context("no queen leads")?;
+                leader.kill();
+                leader.start();
+                sleep(SETTLING_TIME).await;
+                let mut kinds: Vec<String> =
+                    inbox.events()?.iter().filter_map(|it| Some(it["type"].as_str()?.to_owned())).collect();
+                kinds.retain(|kind| kind.starts_with("schedule."));
+                kinds.sort();
+                anyhow::Ok(kinds.join(" "))
+            };
+            let schedule = json!({"every": "10s", "expect_within": "3m", "graph": failing_graph()});
+            client.put_schedule("nightly", schedule.to_string(), "application/json", None).await?;
+            ensure!(verdicts_after_a_failover().await? == "schedule.failing", "{:?}", inbox.events());
+            client.set_schedule_paused("nightly", true).await?;
+            sleep(Duration::from_mins(1)).await;
+            client.set_schedule_paused("nightly", false).await?;
+            ensure!(verdicts_after_a_failover().await? == "schedule.failing", "{:?}", inbox.events());
+            for _ in 0..2 {
+                ensure!(verdicts_after_a_failover().await? == "schedule.failing schedule.late", "{:?}", inbox.events());
+            }
+            Ok(())
+        };
+        run(4, script).unwrap_or_else(|violation| panic!("{violation}"));
+    }
+
+    #[test]
     fn a_queen_without_a_quorum_reports_that_once() {
         let script = async |harness: &Harness, _: &Client, inbox: &Inbox, _| {
             for queen in &harness.queens()[1..] {

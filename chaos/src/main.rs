@@ -142,17 +142,24 @@ fn core_seeds(seeds: Range<u64>) -> anyhow::Result<()> {
 
 #[cfg(test)]
 mod tests {
-    //! CI runs the quick tier as tests, so that it compiles this crate only once.
+    //! The scripts in `.ci` run the quick tier as tests, so that they compile this crate only once.
 
     use super::*;
 
     #[test]
-    fn the_quick_tier_of_the_core_finds_no_violation() -> anyhow::Result<()> {
+    fn the_first_seeds_of_the_core_find_no_violation() -> anyhow::Result<()> {
+        core_seeds(0..QUICK_SEEDS / 10)
+    }
+
+    #[test]
+    #[ignore = "long: simulates thousands of seeds"]
+    fn long_check_the_quick_tier_of_the_core_finds_no_violation() -> anyhow::Result<()> {
         core_seeds(0..QUICK_SEEDS)
     }
 
     #[test]
-    fn the_quick_tier_of_the_simulator_finds_no_violation() -> anyhow::Result<()> {
+    #[ignore = "long: simulates thirty seeds with all their faults"]
+    fn long_check_the_quick_tier_of_the_simulator_finds_no_violation() -> anyhow::Result<()> {
         sim::quick()
     }
 

@@ -54,8 +54,8 @@ fn attempts(cluster: &Cluster) -> anyhow::Result<Vec<u64>> {
 }
 
 #[test]
-#[ignore = "needs an optimized build"]
-fn five_hundred_foragers_survive_twenty_leader_kills_without_a_reassignment() {
+#[ignore = "long: keeps two cores busy, and runs alone"]
+fn long_check_five_hundred_foragers_survive_twenty_leader_kills_without_a_reassignment() {
     let begun = Instant::now();
     let cluster = Cluster::spec().default_timeouts().exclusive().foragers(0).queen_settings(LEASE).start();
     for (tool, effects) in TOOLS {

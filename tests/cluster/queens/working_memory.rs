@@ -49,8 +49,8 @@ fn small_queens_survive_many_clients_that_do_not_read_their_large_responses() {
 }
 
 #[test]
-#[ignore = "needs a gigabyte of memory"]
-fn a_small_queen_opens_a_sled_log_that_exceeds_its_memory() {
+#[ignore = "long: writes a large log, and needs a gigabyte of memory"]
+fn long_check_a_small_queen_opens_a_sled_log_that_exceeds_its_memory() {
     let settings = "storage.engine = 'sled'\nstorage.snapshot_floor = '1GiB'";
     let cluster = Cluster::spec().exclusive().foragers(0).queen_settings(settings).start();
     let text = json!("x".repeat(450_000));
@@ -72,8 +72,8 @@ fn a_small_queen_opens_a_sled_log_that_exceeds_its_memory() {
 }
 
 #[test]
-#[ignore = "needs a gigabyte of memory"]
-fn a_queen_whose_snapshot_or_log_does_not_fit_says_how_much_memory_it_needs() {
+#[ignore = "long: writes a large log, and needs a gigabyte of memory"]
+fn long_check_a_queen_whose_snapshot_or_log_does_not_fit_says_how_much_memory_it_needs() {
     for (settings, need) in [
         ("storage.snapshot_floor = '1GiB'", "of the log; at that rate it needs about"),
         ("storage.snapshot_floor = '96MiB'\nstorage.entries_kept = 16", "of the snapshot; at that rate it needs about"),

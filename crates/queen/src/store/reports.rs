@@ -65,6 +65,12 @@ impl Reports {
         ))
     }
 
+    /// Whether the forager has reported that its store is missing, unreachable or not the cluster's.
+    pub(crate) fn has_failed_check(&self, forager: ForagerNo) -> bool {
+        let report = self.foragers.get(&forager).and_then(|one| one.store.as_ref());
+        report.is_some_and(|store| store.status != StoreStatus::Same)
+    }
+
     /// The foragers that cannot read from the store or write to it, each with its name and its error.
     pub(crate) fn failing_foragers(&self) -> Vec<(ForagerNo, Name, String)> {
         let failing = self.foragers.iter().filter_map(|(no, one)| {

@@ -14,7 +14,7 @@ use tokio::time::{sleep, timeout};
 
 use crate::alarms::{wait_until_cleared, wait_until_raised};
 use crate::bundles::{post, upload};
-use crate::cluster::Cluster;
+use crate::cluster::{Cluster, tick};
 use crate::forager::{Forager, hello};
 use crate::metrics::metric;
 use crate::producer::{LONG_LEASE, Producer, committed, one_file, submit, wait_for};
@@ -145,6 +145,54 @@ async fn a_node_with_outputs_waits_for_a_forager_that_has_found_the_marker_and_a
     assert!(!wait_until_raised(&cluster, 1, AlarmName::StoreUnreachable, None).await.critical);
     submit(&cluster, "{id: next, nodes: {a: {tool: echo, outputs: out}}}").await;
     assert_ne!(assignment(&mut producer.forager).await.0.graph, attempt.graph);
+}
+
+/// Submits a new graph with outputs, and returns whether the answer says that no forager has the store.
+async fn warns_about_store(cluster: &Cluster, id: &str) -> bool {
+    let graph = format!("{{id: {id}, nodes: {{a: {{tool: echo, outputs: out}}}}}}");
+    let warnings = cluster.client().submit_graph(graph, "application/yaml").await.expect("it is valid").graph.warnings;
+    warnings.iter().any(|warning| warning.message.starts_with("no forager has the cluster's store"))
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_submission_warns_that_no_forager_has_the_store_only_after_their_checks_have_failed() {
+    let backend = MemoryBackend::default();
+    let cluster = Cluster::with_store(1, &backend, &LONG_LEASE).await;
+    assert!(warns_about_store(&cluster, "no-forager").await);
+    let _old = Forager::registered(&cluster, hello("old")).await;
+    tick().await;
+    assert!(warns_about_store(&cluster, "too-old-to-check").await);
+
+    let mut producer = Producer::join(&cluster, &backend, hello("f")).await;
+    tick().await;
+    assert!(!warns_about_store(&cluster, "checking").await);
+    for status in [StoreStatus::Unconfigured, StoreStatus::Different, StoreStatus::Unreachable, StoreStatus::Same] {
+        producer.report_store(status).await;
+        tick().await;
+        assert_eq!(
+            warns_about_store(&cluster, &format!("{status:?}")).await,
+            status != StoreStatus::Same,
+            "{status:?}"
+        );
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn before_the_leader_has_written_the_marker_a_submission_warns_only_if_that_has_failed() {
+    for has_failed in [false, true] {
+        let backend = MemoryBackend::default();
+        if has_failed {
+            backend.set_available(false)
+        } else {
+            backend.set_delay(Duration::from_secs(4))
+        }
+        let cluster = Cluster::with_store(1, &backend, &LONG_LEASE).await;
+        let mut forager = Forager::connect_at_level(&cluster, 1, ProtocolLevel::V3).await;
+        forager.send(hello("f")).await;
+        sleep(Duration::from_secs(if has_failed { 60 } else { 1 })).await;
+        assert_eq!(warns_about_store(&cluster, "g").await, has_failed);
+        assert_eq!(cluster.queen(1).read(State::store_marker), None);
+    }
 }
 
 #[tokio::test(start_paused = true)]

@@ -80,7 +80,7 @@ pub(crate) async fn put(
     }
     let about_timing = antfarm_calendar::warnings(&schedule.timing, &schedule.timezone, now);
     warnings.extend(api.approver_warnings(&approvers));
-    warnings.extend(api.shared.replica.read(|state| requests.warnings(state)));
+    warnings.extend(api.shared.replica.read(|state| requests.warnings(state, &api.shared.store)));
 
     let is_same = |old: &ScheduleRecord| {
         **old.definition() == schedule && (old.bundle(), old.expect_within()) == (bundle, expect_within)

@@ -5,7 +5,9 @@ use std::sync::Arc;
 
 use antfarm_model::document::{Listed, did_you_mean};
 use antfarm_model::{Fault, GraphDefinition, Labels, Name, NodeDefinition, Resources, SHELL_TOOL, SecretNames};
-use antfarm_scheduler::{Forager, ForagerState, Shortage, State};
+use antfarm_scheduler::{Capability, Forager, ForagerState, Rule, Shortage, State};
+
+use crate::store::{Reports, StoreHandle};
 
 /// The most groups that are checked, apart from the first with a shell command and the first with outputs.
 const MAX_GROUPS: usize = 256;
@@ -50,11 +52,13 @@ impl Group {
         forager.tools.iter().any(|no| state.tool_name(*no) == Some(&self.tool))
     }
 
+    fn matches_pin_and_tool(&self, state: &State, forager: &Forager) -> bool {
+        self.pin.as_ref().is_none_or(|pin| *pin == forager.name) && self.has_tool(state, forager)
+    }
+
     /// Whether the labels, the tool and the pin select the forager.
     fn selects(&self, state: &State, forager: &Forager) -> bool {
-        self.pin.as_ref().is_none_or(|pin| *pin == forager.name)
-            && state.meets(forager.no, self.requires.as_ref())
-            && self.has_tool(state, forager)
+        self.matches_pin_and_tool(state, forager) && state.meets(forager.no, self.requires.as_ref())
     }
 }
 
@@ -116,7 +120,11 @@ impl Requests {
         }
     }
 
-    pub(crate) fn warnings(&self, state: &State) -> Vec<Fault> {
+    pub(crate) fn warnings(&self, state: &State, store: &StoreHandle) -> Vec<Fault> {
+        self.warnings_with(state, &|forager| may_have_store(state, store, forager))
+    }
+
+    fn warnings_with(&self, state: &State, has_store: HasStore<'_>) -> Vec<Fault> {
         let all = self.groups.iter().flat_map(|(group, largest)| {
             largest.iter().map(move |(own, path)| Node {
                 group,
@@ -124,12 +132,16 @@ impl Requests {
                 path,
             })
         });
-        let waiting = all.filter(|node| node.has_requirements() && !live(state).any(|it| node.can_run_on(state, it)));
+        let may_run = |node: &Node<'_>, forager: &Forager| {
+            node.can_run_on(state, has_store, forager)
+                || (is_joining(state, forager) && node.group.matches_pin_and_tool(state, forager))
+        };
+        let waiting = all.filter(|node| node.has_requirements() && !live(state).any(|it| may_run(node, it)));
         // If a lost forager's configuration matches a node, the configuration of the others is not the cause.
         let (mut lost, mut unmatched) = (BTreeMap::new(), Vec::new());
         for node in waiting {
             let mut candidates = state.foragers().filter(|it| state.forager_state(it) == ForagerState::Lost);
-            match candidates.find(|it| node.can_run_on(state, it)) {
+            match candidates.find(|it| node.can_run_on(state, has_store, it)) {
                 Some(forager) => _ = lost.entry(&forager.name).or_insert(node.path),
                 None => unmatched.push(node),
             }
@@ -140,7 +152,7 @@ impl Requests {
             );
             Fault { path: path.to_owned(), position: None, message }
         });
-        lost.chain(missing_store(state, &unmatched))
+        lost.chain(missing_store(state, has_store, &unmatched))
             .chain(missing_shell(state, &unmatched))
             .chain(unknown_pins(state, &unmatched))
             .chain(missing_labels(state, &unmatched))
@@ -169,9 +181,9 @@ impl Node<'_> {
         self.request.is_empty() || state.could_hold(forager.no, &self.request)
     }
 
-    fn can_run_on(&self, state: &State, forager: &Forager) -> bool {
+    fn can_run_on(&self, state: &State, has_store: HasStore<'_>, forager: &Forager) -> bool {
         self.fits_on(state, forager)
-            && (!self.group.uses_store() || has_store(state, forager))
+            && (!self.group.uses_store() || has_store(forager))
             && state.has_secrets(forager.no, &self.group.secrets)
             && self.group.selects(state, forager)
     }
@@ -186,15 +198,33 @@ fn live(state: &State) -> impl Iterator<Item = &Forager> {
     state.foragers().filter(|forager| !forager.lost)
 }
 
-fn has_store(state: &State, forager: &Forager) -> bool {
-    state.forager_store(forager.no).is_some_and(|marker| Some(marker) == state.store_marker())
+/// Whether the forager's labels, capacity and secrets are still unknown. They are committed after its registration,
+/// together with its protocol level.
+fn is_joining(state: &State, forager: &Forager) -> bool {
+    state.follows(Rule::ExplicitProtocolLevels) && state.protocol_level(forager.no).is_none()
 }
 
-fn missing_store(state: &State, nodes: &[Node<'_>]) -> Option<Fault> {
+type HasStore<'a> = &'a dyn Fn(&Forager) -> bool;
+
+/// Whether the forager has found the cluster's store, or is still checking for it.
+fn may_have_store(state: &State, store: &StoreHandle, forager: &Forager) -> bool {
+    let marker = state.store_marker();
+    if marker.is_some() && state.forager_store(forager.no) == marker {
+        return true;
+    }
+    let can_check = state.protocol_level(forager.no).is_none_or(|level| Capability::Files.is_offered_at(level));
+    let has_failed = |reports: &Reports| match marker {
+        Some(_) => reports.has_failed_check(forager.no),
+        None => reports.write_error.is_some(), // foragers wait for the leader to write the marker
+    };
+    !forager.lost && can_check && !store.with_reports(has_failed)
+}
+
+fn missing_store(state: &State, has_store: HasStore<'_>, nodes: &[Node<'_>]) -> Option<Fault> {
     let node = nodes.iter().find(|node| node.group.has_outputs)?;
     let message = "no forager has the cluster's store, so the node waits; set store.url on a forager, and check \
                    `antfarm store status`";
-    (!live(state).any(|it| has_store(state, it))).then(|| node.warning("outputs", message))
+    (!live(state).any(has_store)).then(|| node.warning("outputs", message))
 }
 
 fn missing_shell(state: &State, nodes: &[Node<'_>]) -> Option<Fault> {
@@ -262,4 +292,49 @@ fn suggestion(state: &State, request: &Resources) -> String {
     let known: BTreeSet<&str> = capacities.flat_map(|it| it.resources.named.keys()).map(Name::as_str).collect();
     let unknown = request.named.keys().find(|name| !known.contains(name.as_str()));
     unknown.map_or_default(|name| did_you_mean(name.as_str(), known))
+}
+
+#[cfg(test)]
+mod tests {
+    use antfarm_model::document::{ReadOptions, read_graph};
+    use antfarm_model::{Elapsed, FeatureLevel, Limits, LogIndex, ProtocolLevel, WallTime};
+    use antfarm_scheduler::{Command, Entry, LeaseCommand, Position, Registration};
+
+    use super::*;
+
+    fn apply(state: &mut State, command: Command) {
+        let position = Position { index: LogIndex(state.applied().index.0 + 1), term: 1 };
+        let entry = Entry { epoch: state.epoch(1), wall: WallTime(1), elapsed: Elapsed(0), commands: vec![command] };
+        state.apply(position, &entry).answers.remove(0).expect("the command is valid");
+    }
+
+    #[test]
+    fn a_forager_is_not_said_to_lack_labels_resources_or_secrets_before_they_are_committed() {
+        let graph = "{id: g, nodes: {a: {run: x, requires: {gpu: t4}}, b: {run: x, resources: {seats: 1}},
+            c: {run: x, secrets: [A]}, d: {run: x, pin: elsewhere}}}";
+        let graph = read_graph(graph.as_bytes(), &Limits::default(), &ReadOptions::default()).expect("it is valid");
+        let warned_paths = |state: &State| -> Vec<String> {
+            Requests::of(&graph).warnings_with(state, &|_| false).into_iter().map(|warning| warning.path).collect()
+        };
+        let mut state = State::new(0);
+        apply(&mut state, Command::RaiseFeatureLevel { level: FeatureLevel::LATEST });
+        let registration = Registration {
+            name: Name::new("f").expect("a name"),
+            process: None,
+            former: None,
+            rebooted: false,
+            slots: 1,
+            class_slots: Default::default(),
+            prefetch: 0,
+            tools: vec![Name::new(SHELL_TOOL).expect("a name")],
+            known: Vec::new(),
+            poison_limit: 1,
+        };
+        apply(&mut state, Command::Register(registration));
+        assert_eq!(warned_paths(&state), ["nodes.d.pin"]);
+
+        let &Forager { no, incarnation, .. } = state.forager_named("f").expect("it is registered");
+        apply(&mut state, Command::Lease(LeaseCommand::set_protocol_level(no, incarnation, ProtocolLevel::LATEST)));
+        assert_eq!(warned_paths(&state), ["nodes.d.pin", "nodes.a.requires", "nodes.c.secrets", "nodes.b.resources"]);
+    }
 }

@@ -162,7 +162,7 @@ impl Api {
     pub(super) fn warnings_about(&self, graph: &ParsedGraph) -> Vec<Fault> {
         let mut warnings = graph.warnings.clone();
         warnings.extend(self.approver_warnings(&graph.approvers));
-        warnings.extend(self.shared.replica.read(|state| graph.requests.warnings(state)));
+        warnings.extend(self.shared.replica.read(|state| graph.requests.warnings(state, &self.shared.store)));
         warnings
     }
 

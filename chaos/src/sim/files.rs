@@ -160,5 +160,5 @@ fn removable_outputs(harness: &Harness) -> Option<ObjectKey> {
                 && !state.backups().pins(key.graph)
         })
     };
-    harness.queens().iter().find(|queen| queen.leads())?.with_queen(|queen, _| queen.read(find))?
+    harness.leader().ok()?.with_queen(|queen, _| queen.read(find))?
 }

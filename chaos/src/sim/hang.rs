@@ -51,13 +51,12 @@ pub(super) async fn hang(harness: &Harness, records: &mut RecordWriter) {
 pub(super) async fn await_caught_up_leader(harness: &Harness) -> Option<Arc<Machine>> {
     let until = Instant::now() + CATCH_UP_TIMEOUT;
     while Instant::now() < until {
-        let leader = harness.queens().iter().find(|queen| queen.leads());
         let applied = |queen: &Machine| {
             let mut applied = None;
             queen.with_queen(|handle, _| applied = Some(handle.status().applied_index.0));
             applied
         };
-        if let Some(leader) = leader
+        if let Ok(leader) = harness.leader()
             && let Some(wanted) = applied(leader)
         {
             sleep(POLL_INTERVAL).await;

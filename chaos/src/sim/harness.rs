@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use antfarm_client::{Answer, Ask, Client, ClientError};
 use antfarm_env::{Env, Net};
+use anyhow::Context as _;
 use tokio::sync::watch;
 
 use super::clock::{Clocks, Time, env};
@@ -149,6 +150,11 @@ impl Harness {
 
     pub(super) fn queens(&self) -> &[Arc<Machine>] {
         &self.machines[..usize::from(self.queens)]
+    }
+
+    /// The first of [`queens`](Self::queens) that considers itself the leader.
+    pub(super) fn leader(&self) -> anyhow::Result<&Arc<Machine>> {
+        self.queens().iter().find(|queen| queen.leads()).context("no queen leads")
     }
 
     pub(super) fn foragers(&self) -> &[Arc<Machine>] {

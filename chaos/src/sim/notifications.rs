@@ -83,7 +83,7 @@ async fn fail_through_faults(harness: &Harness, client: &Client, inbox: &Inbox, 
     for kill in 0..KILLS {
         inbox.lock().is_down = OUTAGE.contains(&kill);
         sleep(Duration::from_millis(10_000 + random.below(2_000))).await;
-        let leader = harness.queens().iter().find(|queen| queen.leads()).context("no queen leads")?;
+        let leader = harness.leader()?;
         if random.percent(50) {
             leader.kill()
         } else {
@@ -167,7 +167,7 @@ mod tests {
     fn a_late_schedule_is_reported_once_through_leader_kills_but_not_for_its_pause() {
         let script = async |harness: &Harness, client: &Client, inbox: &Inbox, _| {
             let verdicts_after_a_failover = async || {
-                let leader = harness.queens().iter().find(|queen| queen.leads()).context("no queen leads")?;
+                let leader = harness.leader()?;
                 leader.kill();
                 leader.start();
                 sleep(SETTLING_TIME).await;

@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use anyhow::Context as _;
 use tokio::time::sleep;
 
 use super::closing::await_service;
@@ -20,7 +19,7 @@ pub(crate) fn run_seed(seed: u64) -> Result<(), Violation> {
         }
         await_ready(harness, plan).await?;
         sleep(Duration::from_millis(1_000 + Random::new(seed).below(1_000))).await;
-        let leader = harness.queens().iter().find(|queen| queen.leads()).context("no queen leads")?.host;
+        let leader = harness.leader()?.host;
         let followers = || harness.queens().iter().map(|queen| queen.host).filter(|host| *host != leader);
         followers().for_each(|follower| harness.fabric.cut(follower, leader));
         let followers: Vec<u16> = followers().map(|host| host.0).collect();

@@ -165,7 +165,7 @@ async fn change_leaders(harness: &Harness, conditions: Conditions, mut random: R
         sleep(Duration::from_millis(500 + random.below(2_000))).await;
         if !conditions.crashes {
             let _ = harness.client(&harness.queen_ids(), TIMEOUT).transfer(None).await; // a later transfer will succeed
-        } else if let Some(leader) = harness.queens().iter().find(|queen| queen.leads()) {
+        } else if let Ok(leader) = harness.leader() {
             leader.kill();
             sleep(Duration::from_millis(100 + random.below(900))).await;
             start(leader, conditions);

@@ -106,7 +106,7 @@ impl Conditions {
     }
 
     async fn steps(self, harness: &Harness, records: &mut RecordWriter) -> anyhow::Result<()> {
-        let first = leader(harness)?;
+        let first = harness.leader()?;
         let term = status(first)?.term;
         let is_stable = |during: &str| {
             ensure!(first.leads() && status(first)?.term == term, "{} lost leadership during {during}", first.name);
@@ -141,7 +141,7 @@ impl Conditions {
         let to =
             client(harness, &harness.queen_ids()).transfer(Some(others[0].into())).await.context("transfer failed")?;
         submit(harness, records, &harness.queen_ids(), "slow-transferred").await?;
-        let second = leader(harness)?;
+        let second = harness.leader()?;
         ensure!(u64::from(second.host.0) == to, "leadership went to {}, not to queen-{to}", second.name);
         self.fail_over(harness, records, second).await;
         catch_up(harness, records).await
@@ -255,10 +255,6 @@ async fn catch_up(harness: &Harness, records: &mut RecordWriter) -> anyhow::Resu
 
 fn client(harness: &Harness, queens: &[u16]) -> Client {
     harness.client(queens, CLIENT_TIMEOUT)
-}
-
-fn leader(harness: &Harness) -> anyhow::Result<&Machine> {
-    harness.queens().iter().map(AsRef::as_ref).find(|queen: &&Machine| queen.leads()).context("no queen leads")
 }
 
 fn status(queen: &Machine) -> anyhow::Result<ReplicaStatus> {

@@ -6,7 +6,7 @@ use std::time::Duration;
 use antfarm_client::{Ask, Client, Page};
 use antfarm_model::Span;
 use antfarm_scheduler::State;
-use anyhow::{Context as _, ensure};
+use anyhow::ensure;
 use tokio::time::sleep;
 
 use super::faults::TROUBLES;
@@ -42,7 +42,7 @@ pub(in crate::sim) async fn archive_under_faults(harness: &Harness, plan: &Plan,
     let client = harness.client(&harness.queen_ids(), 4 * TIMEOUT);
     let (mut before, mut retention) = (BTreeMap::new(), None);
     await_goal(records, Goal::Archived, async || {
-        let leader = harness.queens().iter().find(|queen| queen.leads()).context("no queen leads")?;
+        let leader = harness.leader()?;
         let Some((graphs, age)) = leader.with_queen(|queen, _| queen.read(finished)).flatten() else { return Ok(()) };
         // Reading all of them would take as long as the run.
         let step = graphs.len().div_ceil(MAX_COMPARED);
@@ -89,7 +89,7 @@ async fn disturb_next_batch(harness: &Harness, files: &Files, random: &mut Rando
     for _ in (0..MAX_STEPS).take_while(|_| objects() == known) {
         sleep(STEP).await;
     }
-    let Some(leader) = harness.queens().iter().find(|queen| queen.leads()) else { return };
+    let Ok(leader) = harness.leader() else { return };
     let lasts = Duration::from_millis(random.below(MAX_FAULT_MS));
     if random.percent(40) {
         files.store.disturb(u64::MAX, TROUBLES[random.in_range(0..TROUBLES.len())], vec![leader.host], lasts).await;

@@ -80,7 +80,7 @@ async fn pass_and_revise(harness: &Harness, plan: &Plan) -> anyhow::Result<()> {
         sleep(SETTLING_TIME).await;
         let files = download(&client, "g", "all").await?;
         ensure!(files.values().eq([expected]), "{files:?}");
-        let leader = harness.queens().iter().find(|queen| queen.leads()).context("no queen leads")?;
+        let leader = harness.leader()?;
         let garbage = leader.with_queen(|queen, _| queen.read(|state| garbage(state, store.keys())));
         ensure!(garbage == Some(Vec::new()), "the store still has {garbage:?}");
         let of_foragers = harness.foragers().iter().filter_map(|forager| forager.files.as_ref());

@@ -1,7 +1,5 @@
 //! Points some processes at a copy of the store, and then all at an incomplete one.
 
-use std::sync::Arc;
-
 use antfarm_client::api::AlarmName;
 use anyhow::{Context as _, ensure};
 
@@ -12,7 +10,6 @@ use crate::random::Random;
 use crate::sim::closing::await_goal;
 use crate::sim::collector::RecordWriter;
 use crate::sim::harness::{Harness, TIMEOUT};
-use crate::sim::machine::Machine;
 use crate::sim::plan::Plan;
 
 /// The percentage of runs with files that do this. It takes a simulated minute.
@@ -38,7 +35,7 @@ pub(in crate::sim) async fn use_copies(harness: &Harness, plan: &Plan, records: 
         await_goal(records, Goal::CopyNoticed, async || has_status(status).await).await;
     }
 
-    let Some((outputs, leader)) = removable_outputs(harness).zip(leader(harness)) else { return };
+    let Some((outputs, leader)) = removable_outputs(harness).zip(harness.leader().ok()) else { return };
     leader.kill();
     leader.start();
     let noticed = await_goal(records, Goal::CopyNoticed, async || check_alarm(harness, true));
@@ -46,12 +43,8 @@ pub(in crate::sim) async fn use_copies(harness: &Harness, plan: &Plan, records: 
     await_goal(records, Goal::CopyNoticed, async || check_alarm(harness, false)).await;
 }
 
-fn leader(harness: &Harness) -> Option<&Arc<Machine>> {
-    harness.queens().iter().find(|queen| queen.leads())
-}
-
 fn check_alarm(harness: &Harness, is_expected: bool) -> anyhow::Result<()> {
-    let alarms = leader(harness).and_then(|it| it.with_queen(|queen, _| queen.alarms())).context("no queen leads")?;
+    let alarms = harness.leader()?.with_queen(|queen, _| queen.alarms()).context("the leader is down")?;
     let mut mismatches = alarms.iter().filter(|alarm| alarm.name == AlarmName::StoreMismatch.as_str());
     ensure!(mismatches.any(|alarm| alarm.message.contains("lacks")) == is_expected, "the alarms are {alarms:?}");
     Ok(())

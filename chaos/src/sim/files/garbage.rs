@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use antfarm_model::{GraphNo, NodeNo, ObjectKey};
 use antfarm_scheduler::{AttemptId, InstanceId, InstanceState, State};
-use anyhow::{Context as _, ensure};
+use anyhow::ensure;
 use tokio::time::sleep;
 
 use super::store::{committed, kept_failures, prefix_of};
@@ -28,7 +28,7 @@ pub(in crate::sim) async fn await_no_garbage(harness: &Harness, records: &mut Re
 }
 
 async fn check(harness: &Harness, files: &Files, operator: &mut RecordWriter) -> anyhow::Result<()> {
-    let leader = harness.queens().iter().find(|queen| queen.leads()).context("no queen leads")?;
+    let leader = harness.leader()?;
     // An old build gets no confirmation of its backups. Version 0.2.0 prunes them anyway, but here it runs today's code,
     // which keeps the files of the last confirmed one. That combination cannot occur, so the upgrade proceeds.
     let piles_up = |state: &State| state.backups().kept.len() > 2 * backups::KEEP as usize;

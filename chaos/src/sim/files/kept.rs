@@ -60,7 +60,7 @@ async fn fail_and_revise(harness: &Harness, plan: &Plan) -> anyhow::Result<()> {
     client.revise_graph("g", graph(["moved", "added"]), None, &options).await?;
     sleep(SETTLING_TIME).await;
 
-    let leader = harness.queens().iter().find(|queen| queen.leads()).context("no queen leads")?;
+    let leader = harness.leader()?;
     let found = leader.with_queen(|queen, _| queen.read(|state| (kept_failures(state), garbage(state, store.keys()))));
     let (kept, garbage) = found.context("the leader has stopped")?;
     ensure!(garbage.is_empty(), "the store still has {garbage:?}");

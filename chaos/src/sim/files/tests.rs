@@ -7,8 +7,8 @@ use crate::history::{Evidence, LineKind};
 use crate::sim::features::{Feature, Features};
 use crate::sim::plan::{Fault, FaultAction, Plan, Victim};
 use crate::sim::report::Report;
-use crate::sim::run::run;
-use crate::sim::verdict::{Verdict, judge};
+use crate::sim::run::{Finished, run};
+use crate::sim::verdict::run_checked;
 
 /// The seed's plan with files, these features, and the faults of its first 5 s.
 fn plan<const N: usize>(seed: u64, features: [Feature; N]) -> Plan {
@@ -17,11 +17,8 @@ fn plan<const N: usize>(seed: u64, features: [Feature; N]) -> Plan {
     plan
 }
 
-fn report_of_sound(plan: &Plan) -> Box<Report> {
-    match judge(plan) {
-        Verdict::Sound(report) => report,
-        Verdict::Violated(violated) => panic!("seed {}: {:?}", plan.seed, violated.what),
-    }
+fn sound_run(plan: &Plan) -> Finished {
+    run_checked(plan).unwrap_or_else(|violated| panic!("seed {}: {:?}", plan.seed, violated.what))
 }
 
 #[test]
@@ -41,7 +38,7 @@ fn long_check_the_same_seed_gives_an_identical_trace_although_foragers_use_real_
 fn long_check_twenty_seeds_together_exercise_inputs_downloads_deletions_and_late_writes() {
     let mut total = Report::default();
     let complete = (0..20).any(|seed| {
-        total.add(&report_of_sound(&plan(seed, [])));
+        total.add(&Report::of(&sound_run(&plan(seed, []))));
         !total.files.contains(&0)
     });
     assert!(complete, "{total}");
@@ -49,18 +46,15 @@ fn long_check_twenty_seeds_together_exercise_inputs_downloads_deletions_and_late
 
 #[test]
 fn files_violate_no_property_in_a_cluster_that_is_upgraded_and_then_restored() {
-    let report = report_of_sound(&plan(3, [Feature::Upgrade, Feature::Restore, Feature::Recovery]));
+    let report = Report::of(&sound_run(&plan(3, [Feature::Upgrade, Feature::Restore, Feature::Recovery])));
     assert!(report.files[0] > 0, "{report}");
 }
 
 #[test]
-#[ignore = "long: simulates a slow seed twice"]
+#[ignore = "long: simulates a slow seed"]
 fn long_check_automatic_backups_are_taken_and_pruned_under_faults_without_harming_a_kept_one() {
-    let plan = plan(7, []);
-    report_of_sound(&plan);
-    assert!(
-        run(&plan).expect("it runs").trace.lines().any(|line| line.contains("deleted") && line.contains("/backups/"))
-    );
+    let trace = sound_run(&plan(7, [])).trace;
+    assert!(trace.lines().any(|line| line.contains("deleted") && line.contains("/backups/")));
 }
 
 #[test]
@@ -79,8 +73,7 @@ fn programs_survive_a_long_store_outage_in_which_all_foragers_and_the_leader_res
     ];
     let was_delayed = (0..5).any(|seed| {
         let plan = Plan { faults: faults.clone(), ..plan(seed, []) };
-        report_of_sound(&plan);
-        longest_upload_ms(&run(&plan).expect("it runs").evidence) > Some(25_000)
+        longest_upload_ms(&sound_run(&plan).evidence) > Some(25_000)
     });
     assert!(was_delayed, "no upload began before the faults and was committed after them");
 }

@@ -42,10 +42,8 @@ async fn check_time(harness: &Harness, error_ms: i64) -> anyhow::Result<()> {
     // Send a write, because each log entry updates the state's time from the leader's clocks.
     let manifest = Manifest::new(Name::new("stamp")?, CostClass::Io);
     harness.client(&harness.queen_ids(), TIMEOUT).define_tool(&ToolDefinition::new(&manifest, None)).await?;
-    let leader = harness.queens().iter().find(|queen| queen.leads());
-    let clocks =
-        leader.and_then(|leader| leader.with_queen(|queen, _| queen.read(|state| (state.wall(), state.elapsed()))));
-    let (wall, elapsed) = clocks.context("no queen leads")?;
+    let clocks = harness.leader()?.with_queen(|queen, _| queen.read(|state| (state.wall(), state.elapsed())));
+    let (wall, elapsed) = clocks.context("the leader is down")?;
     let expected = harness.time.wall_ms().saturating_add_signed(error_ms);
     ensure!(wall.0.abs_diff(expected) <= MAX_ERROR_MS, "cluster time is {} ms, not {expected} ms", wall.0);
     ensure!(elapsed.0 <= millis(harness.time.elapsed()), "elapsed time jumped to {} ms", elapsed.0);

@@ -248,7 +248,7 @@ impl<'a> Calls<'a> {
     /// How many markers have replaced the first. No route shows the marker, so this reads it from a queen that has just
     /// served a linearizable read.
     async fn adoptions(&self) -> anyhow::Result<usize> {
-        let leader = self.harness.queens().iter().find(|queen| queen.leads()).context("no queen leads")?;
+        let leader = self.harness.leader()?;
         let index = self.direct.ask(&Ask::read("/v1/graphs?limit=1")).await?.index.context("a read has an index")?;
         let current = |state: &State| state.store_marker().filter(|_| state.applied().index.0 >= index);
         let marker = leader.with_queen(|queen, _| queen.read(current)).flatten().context("the queen has no marker")?;
@@ -268,7 +268,7 @@ impl<'a> Calls<'a> {
     /// Reads `path` directly from the leader, for routes that queens do not forward. A write before the read and
     /// another after it prove that the response was current and committed.
     async fn at_leader(&self, path: &str) -> anyhow::Result<Json> {
-        let leader = self.harness.queens().iter().find(|queen| queen.leads()).context("no queen leads")?;
+        let leader = self.harness.leader()?;
         let client = self.harness.client(&[leader.host.0], TIMEOUT);
         let barrier =
             Ask::change(Operation::PutTool.method(), "/v1/tools/barrier").with_body(r#"{"cost_class":"io"}"#, JSON);

@@ -47,7 +47,7 @@ fn assert_script_is_sound(script: impl AsyncFn(&Harness, u64) -> anyhow::Result<
 #[test]
 fn a_successful_member_addition_is_not_reported_as_refused_if_the_member_is_removed_at_once() {
     assert_script_is_sound(async |harness, _| {
-        let leader = harness.queens().iter().find(|queen| queen.leads()).context("no queen leads")?;
+        let leader = harness.leader()?;
         let client = harness.client(&[leader.host.0], TIMEOUT);
         for id in 100..140 {
             let remove = async {

@@ -6,9 +6,9 @@ use antfarm_model::{
     CostClass, EffectClass, Elapsed, ForagerNo, Incarnation, Limits, LogIndex, Manifest, Name, Span, WallTime, document,
 };
 use antfarm_scheduler::{
-    AttemptId, AttemptOutcome, Attempts, Budget, Command, Contact, Decision, Entry, FailureKind, GraphSource, InFlight,
-    Instance, InstanceId, Liveness, Now, Policy, Position, Refusal, Registration, RejectReason, Reply, State, Verdict,
-    assign_exhaustively, decide, explain,
+    Activation, AttemptId, AttemptOutcome, Attempts, Budget, Command, Contact, Decision, Entry, FailureKind,
+    GraphSource, InFlight, Instance, InstanceId, Liveness, Now, Policy, Position, Refusal, Registration, RejectReason,
+    Reply, RestorePlan, State, Verdict, assign_exhaustively, decide, explain,
 };
 
 pub(crate) fn name(text: &str) -> Name {
@@ -78,6 +78,18 @@ impl Cluster {
     pub(crate) fn elect(&mut self) {
         self.term += 1;
         self.liveness = Liveness { since: self.now.elapsed, ..Liveness::default() };
+    }
+
+    /// Replaces the state with its restored form, and starts a new leadership. The restore is not activated yet.
+    pub(crate) fn restore(&mut self) {
+        let old = std::mem::replace(&mut self.state, State::new(0));
+        self.state = old.into_restored(RestorePlan { seed: [1, 2], fence_above: 0 });
+        self.elect();
+    }
+
+    /// The command that activates a restore now, without a wait for old leases.
+    pub(crate) fn activation(&self) -> Command {
+        Command::Activate(Activation { now: self.now.wall, random: 3, lease_wait: Span(0) })
     }
 
     /// Advances time, then applies the leader's decisions.

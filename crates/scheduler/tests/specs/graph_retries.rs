@@ -4,8 +4,7 @@ use std::collections::BTreeMap;
 
 use antfarm_model::{Elapsed, Epoch, NodeNo, Span, WallTime, When};
 use antfarm_scheduler::{
-    Activation, AttemptOutcome, Command, Entry, FailureKind, GraphState, InstanceState, Refusal, Reply, RestorePlan,
-    Retry,
+    Activation, AttemptOutcome, Command, Entry, FailureKind, GraphState, InstanceState, Refusal, Reply, Retry,
 };
 use expect_test::expect;
 use proptest::collection::vec;
@@ -77,9 +76,7 @@ fn retrying_an_irrevocable_node_needs_confirmation_only_if_its_side_effect_may_h
 fn retrying_an_irrevocable_node_of_a_restored_graph_needs_confirmation_even_if_it_was_skipped() {
     let mut pipeline = Pipeline::new("nodes: {a: {tool: work}, b: {tool: pay, after: [a]}}");
     let cluster = &mut pipeline.fail("a").cluster;
-    let old = std::mem::replace(&mut cluster.state, antfarm_scheduler::State::new(0));
-    cluster.state = old.into_restored(RestorePlan { seed: [1, 2], fence_above: 0 });
-    cluster.elect();
+    cluster.restore();
     cluster
         .apply_one(Command::Activate(Activation { now: WallTime(1 << 40), random: 1, lease_wait: Span(1) }))
         .expect("level 2");

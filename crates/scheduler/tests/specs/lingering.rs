@@ -5,8 +5,8 @@ use antfarm_model::{
     ToolLimits, WallTime,
 };
 use antfarm_scheduler::{
-    Activation, AttemptId, Command, InstanceId, Instances, LeaseCommand, Refusal, Reply, RestorePlan, Retry,
-    ScheduleCommand, State, Tool, Verdict,
+    Activation, AttemptId, Command, InstanceId, Instances, LeaseCommand, Refusal, Reply, Retry, ScheduleCommand, Tool,
+    Verdict,
 };
 use expect_test::expect;
 
@@ -277,9 +277,7 @@ fn a_retry_may_overlap_another_run_if_the_schedule_allows_it_or_was_deleted_or_a
 
 /// Restores the state, activates it with a lease of 10 s, and registers `spare`.
 fn restore(cluster: &mut Cluster) {
-    let old = std::mem::replace(&mut cluster.state, State::new(0));
-    cluster.state = old.into_restored(RestorePlan { seed: [1, 2], fence_above: 0 });
-    cluster.elect();
+    cluster.restore();
     let activation = Activation { now: WallTime(1_800_000_000_000), random: 1, lease_wait: Span::from_secs(10) };
     cluster.apply_one(Command::Activate(activation)).expect("it was restored");
     cluster.worker_at_level_3("spare");

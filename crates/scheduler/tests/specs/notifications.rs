@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use antfarm_model::{CatchUp, CostClass, DrillId, EffectClass, FeatureLevel, Overlap, Span};
 use antfarm_scheduler::{
-    Activation, AttemptOutcome, Command, Cursor, DrillCommand, DrillOutcome, FailureKind, HealthStatus, LoadError,
-    NotifyCommand, RestorePlan, ScheduleCommand, ScheduleRecord, State,
+    AttemptOutcome, Command, Cursor, DrillCommand, DrillOutcome, FailureKind, HealthStatus, LoadError, NotifyCommand,
+    ScheduleCommand, ScheduleRecord, State,
 };
 use expect_test::expect;
 
@@ -227,11 +227,9 @@ fn expect_within_counts_from_the_last_run_that_a_restore_skipped() {
     let mut cluster = Cluster::notified();
     cluster.advance_time(Span::from_secs(300_000_000)); // so that the clock, not the old fences, sets the restore base
     cluster.add_schedule(Some(Span::from_secs(15)));
-    cluster.state = cluster.state.into_restored(RestorePlan { seed: [1, 2], fence_above: 0 });
-    cluster.elect();
+    cluster.restore();
     cluster.advance_time(Span::from_secs(61));
-    let activation = Activation { now: cluster.now.wall, random: 3, lease_wait: Span(0) };
-    cluster.apply(vec![Command::Activate(activation), on_s(ScheduleCommand::Resume)]);
+    cluster.apply(vec![cluster.activation(), on_s(ScheduleCommand::Resume)]);
     cluster.fire_after(0);
     assert_eq!(cluster.outcomes(), "300000010..300000060 (6) restored");
     assert_eq!(cluster.health().0, HealthStatus::Ok);

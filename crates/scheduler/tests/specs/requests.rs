@@ -5,7 +5,7 @@ use std::sync::Arc;
 use antfarm_model::{CostClass, EffectClass, FeatureLevel, Span, WallTime};
 use antfarm_scheduler::{
     AccessCommand, Activation, Command, LoadError, Refusal, Reply, Request, RequestAnswer, RequestCommand,
-    RequestCounts, RequestError, RestorePlan, State,
+    RequestCounts, RequestError, State,
 };
 
 use crate::cluster::{Cluster, manifest, name, submission};
@@ -168,8 +168,7 @@ fn a_restored_cluster_refuses_requests_that_the_old_cluster_may_have_applied() {
     let mut cluster = upgraded();
     let [before, after] = [1, 2].map(|key| positioned(&cluster, key));
     cluster.apply(vec![finish(before)]);
-    cluster.state = cluster.state.into_restored(RestorePlan { seed: [1, 2], fence_above: 0 });
-    cluster.elect();
+    cluster.restore();
     cluster.apply(vec![Command::Activate(Activation { now: WallTime(2_000_000), random: 1, lease_wait: Span(0) })]);
     assert_eq!(put(&mut cluster, before, EffectClass::Pure), Err(Refusal::RequestRepeated));
     assert_eq!(put(&mut cluster, after, EffectClass::Pure), Err(Refusal::RequestExpired));

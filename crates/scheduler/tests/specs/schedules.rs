@@ -7,8 +7,8 @@ use antfarm_model::{
     CatchUp, Elapsed, Epoch, FeatureLevel, Limits, Overlap, Schedule, ScheduledTime, Span, Timing, WallTime,
 };
 use antfarm_scheduler::{
-    Activation, Command, Entry, GraphSource, LoadError, PendingSchedule, Refusal, Reply, RestorePlan, RunKind,
-    RunOutcome, RunRecord, ScheduleCommand, ScheduleRecord, State,
+    Command, Entry, GraphSource, LoadError, PendingSchedule, Refusal, Reply, RunKind, RunOutcome, RunRecord,
+    ScheduleCommand, ScheduleRecord, State,
 };
 use expect_test::expect;
 
@@ -213,12 +213,9 @@ fn a_restored_schedule_is_paused_and_repeats_nothing_that_the_old_cluster_may_ha
     cluster.forager("f", 4, &["noop"]);
     cluster.fire_after(0);
     cluster.fire_after(30);
-    cluster.state = cluster.state.into_restored(RestorePlan { seed: [1, 2], fence_above: 0 });
-    cluster.elect();
+    cluster.restore();
     cluster.advance_time(Span::from_secs(15));
-    cluster
-        .apply_one(Command::Activate(Activation { now: cluster.now.wall, random: 3, lease_wait: Span(0) }))
-        .expect("it is valid");
+    cluster.apply_one(cluster.activation()).expect("it is valid");
     cluster.fire_after(10);
     assert!(cluster.schedule().is_paused_by_restore());
     cluster.apply_one(on_s(ScheduleCommand::Resume)).expect("it exists");
@@ -237,9 +234,8 @@ fn a_schedule_paused_by_an_operator_is_not_marked_as_paused_by_a_restore() {
             cluster.apply_one(on_s(ScheduleCommand::Pause)).expect("it exists");
         }
         for _ in 0..2 {
-            cluster.state = cluster.state.into_restored(RestorePlan { seed: [1, 2], fence_above: 0 });
+            cluster.restore();
             assert_eq!(cluster.schedule().is_paused_by_restore(), !requests_first);
-            cluster.elect();
         }
         cluster.apply_one(on_s(ScheduleCommand::Pause)).expect("it exists");
         assert!(cluster.schedule().is_paused() && !cluster.schedule().is_paused_by_restore());

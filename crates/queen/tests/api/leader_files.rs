@@ -182,9 +182,9 @@ async fn before_the_leader_has_written_the_marker_a_submission_warns_only_if_tha
     for has_failed in [false, true] {
         let backend = MemoryBackend::default();
         if has_failed {
-            backend.set_available(false)
+            backend.set_available(false);
         } else {
-            backend.set_delay(Duration::from_secs(4))
+            backend.set_delay(Duration::from_secs(4));
         }
         let cluster = Cluster::with_store(1, &backend, &LONG_LEASE).await;
         let mut forager = Forager::connect_at_level(&cluster, 1, ProtocolLevel::V3).await;

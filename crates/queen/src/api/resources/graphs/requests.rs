@@ -4,7 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use antfarm_model::document::{Listed, did_you_mean};
-use antfarm_model::{Fault, GraphDefinition, Labels, Name, NodeDefinition, Resources, SHELL_TOOL, SecretNames};
+use antfarm_model::{
+    Fault, ForagerNo, GraphDefinition, Labels, Name, NodeDefinition, Resources, SHELL_TOOL, SecretNames,
+};
 use antfarm_scheduler::{Capability, Forager, ForagerState, Rule, Shortage, State};
 
 use crate::store::{Reports, StoreHandle};
@@ -121,10 +123,14 @@ impl Requests {
     }
 
     pub(crate) fn warnings(&self, state: &State, store: &StoreHandle) -> Vec<Fault> {
-        self.warnings_with(state, &|forager| may_have_store(state, store, forager))
+        let mut with_store = BTreeSet::new();
+        if self.groups.keys().any(Group::uses_store) {
+            with_store.extend(state.foragers().filter(|it| may_have_store(state, store, it)).map(|it| it.no));
+        }
+        self.warnings_with(state, &with_store)
     }
 
-    fn warnings_with(&self, state: &State, has_store: HasStore<'_>) -> Vec<Fault> {
+    fn warnings_with(&self, state: &State, with_store: &BTreeSet<ForagerNo>) -> Vec<Fault> {
         let all = self.groups.iter().flat_map(|(group, largest)| {
             largest.iter().map(move |(own, path)| Node {
                 group,
@@ -133,7 +139,7 @@ impl Requests {
             })
         });
         let may_run = |node: &Node<'_>, forager: &Forager| {
-            node.can_run_on(state, has_store, forager)
+            node.can_run_on(state, with_store, forager)
                 || (is_joining(state, forager) && node.group.matches_pin_and_tool(state, forager))
         };
         let waiting = all.filter(|node| node.has_requirements() && !live(state).any(|it| may_run(node, it)));
@@ -141,7 +147,7 @@ impl Requests {
         let (mut lost, mut unmatched) = (BTreeMap::new(), Vec::new());
         for node in waiting {
             let mut candidates = state.foragers().filter(|it| state.forager_state(it) == ForagerState::Lost);
-            match candidates.find(|it| node.can_run_on(state, has_store, it)) {
+            match candidates.find(|it| node.can_run_on(state, with_store, it)) {
                 Some(forager) => _ = lost.entry(&forager.name).or_insert(node.path),
                 None => unmatched.push(node),
             }
@@ -152,7 +158,7 @@ impl Requests {
             );
             Fault { path: path.to_owned(), position: None, message }
         });
-        lost.chain(missing_store(state, has_store, &unmatched))
+        lost.chain(missing_store(state, with_store, &unmatched))
             .chain(missing_shell(state, &unmatched))
             .chain(unknown_pins(state, &unmatched))
             .chain(missing_labels(state, &unmatched))
@@ -181,9 +187,9 @@ impl Node<'_> {
         self.request.is_empty() || state.could_hold(forager.no, &self.request)
     }
 
-    fn can_run_on(&self, state: &State, has_store: HasStore<'_>, forager: &Forager) -> bool {
+    fn can_run_on(&self, state: &State, with_store: &BTreeSet<ForagerNo>, forager: &Forager) -> bool {
         self.fits_on(state, forager)
-            && (!self.group.uses_store() || has_store(forager))
+            && (!self.group.uses_store() || with_store.contains(&forager.no))
             && state.has_secrets(forager.no, &self.group.secrets)
             && self.group.selects(state, forager)
     }
@@ -204,8 +210,6 @@ fn is_joining(state: &State, forager: &Forager) -> bool {
     state.follows(Rule::ExplicitProtocolLevels) && state.protocol_level(forager.no).is_none()
 }
 
-type HasStore<'a> = &'a dyn Fn(&Forager) -> bool;
-
 /// Whether the forager has found the cluster's store, or is still checking for it.
 fn may_have_store(state: &State, store: &StoreHandle, forager: &Forager) -> bool {
     let marker = state.store_marker();
@@ -220,11 +224,11 @@ fn may_have_store(state: &State, store: &StoreHandle, forager: &Forager) -> bool
     !forager.lost && can_check && !store.with_reports(has_failed)
 }
 
-fn missing_store(state: &State, has_store: HasStore<'_>, nodes: &[Node<'_>]) -> Option<Fault> {
+fn missing_store(state: &State, with_store: &BTreeSet<ForagerNo>, nodes: &[Node<'_>]) -> Option<Fault> {
     let node = nodes.iter().find(|node| node.group.has_outputs)?;
     let message = "no forager has the cluster's store, so the node waits; set store.url on a forager, and check \
                    `antfarm store status`";
-    (!live(state).any(has_store)).then(|| node.warning("outputs", message))
+    (!live(state).any(|it| with_store.contains(&it.no))).then(|| node.warning("outputs", message))
 }
 
 fn missing_shell(state: &State, nodes: &[Node<'_>]) -> Option<Fault> {
@@ -314,7 +318,7 @@ mod tests {
             c: {run: x, secrets: [A]}, d: {run: x, pin: elsewhere}}}";
         let graph = read_graph(graph.as_bytes(), &Limits::default(), &ReadOptions::default()).expect("it is valid");
         let warned_paths = |state: &State| -> Vec<String> {
-            Requests::of(&graph).warnings_with(state, &|_| false).into_iter().map(|warning| warning.path).collect()
+            Requests::of(&graph).warnings_with(state, &BTreeSet::new()).into_iter().map(|it| it.path).collect()
         };
         let mut state = State::new(0);
         apply(&mut state, Command::RaiseFeatureLevel { level: FeatureLevel::LATEST });

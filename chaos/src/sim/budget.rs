@@ -50,8 +50,7 @@ async fn set(harness: &Harness, units: u32) {
 mod tests {
     use super::super::features::Features;
     use super::super::plan::{Fault, FaultAction, Victim};
-    use super::super::run::run;
-    use super::super::verdict::{Verdict, judge};
+    use super::super::verdict::sound_run;
     use super::*;
 
     #[test]
@@ -68,10 +67,7 @@ mod tests {
             faults: (1..=3).map(crash).collect(),
             ..Plan::with_features(1, Features::default())
         };
-        if let Verdict::Violated(violated) = judge(&plan) {
-            panic!("{:?}", violated.what);
-        }
-        let log = run(&plan).expect("it runs").evidence.log;
+        let log = sound_run(&plan).evidence.log;
         let submitted_at = |graph| {
             let mut entries = log.entries.iter();
             entries

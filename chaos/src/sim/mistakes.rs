@@ -38,18 +38,15 @@ pub(super) async fn make_at_rest(harness: &Harness, plan: &Plan, records: &mut R
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::checkers::check_evidence;
     use crate::sim::features::Features;
     use crate::sim::report::used;
-    use crate::sim::run::run;
+    use crate::sim::verdict::sound_run;
 
     #[test]
     fn each_simulated_operator_mistake_occurs_and_violates_no_property() {
         let mistakes = [Feature::OldCopy, Feature::ForeignCluster, Feature::WrongClocks, Feature::LateResubmission];
         let plan = Plan::with_features(1, Features::default().with(mistakes)).only(&[]);
-        let finished = run(&plan).expect("it runs");
-        let violations = check_evidence(&finished.evidence);
-        assert!(violations.is_empty(), "{violations:?}");
+        let finished = sound_run(&plan);
         assert_eq!(used(&finished).iter().collect::<Vec<_>>(), mistakes);
     }
 }

@@ -189,16 +189,13 @@ fn check_voters(harness: &Harness, expected: &[Arc<Machine>]) -> anyhow::Result<
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::checkers::check_evidence;
     use crate::sim::features::Features;
-    use crate::sim::run::run;
+    use crate::sim::verdict::sound_run;
 
     #[test]
     fn a_lost_disk_and_a_dead_voter_are_replaced_during_an_upgrade_and_violate_no_property() {
         let features = Features::default().with([Feature::LostDisks, Feature::Spares, Feature::Upgrade]);
-        let finished = run(&Plan::with_features(2, features).only(&[0, 1, 2])).expect("it runs");
-        let violations = check_evidence(&finished.evidence);
-        assert!(violations.is_empty(), "{violations:?}");
+        let finished = sound_run(&Plan::with_features(2, features).only(&[0, 1, 2]));
         for step in ["replaced its Raft identity", "removed a dead member", "repair finished"] {
             assert!(finished.trace.contains(step), "{step}");
         }

@@ -18,8 +18,9 @@ use super::network::{Fabric, Host, net};
 use super::panics;
 use super::plan::{Fault, FaultAction, Plan, Victim};
 use super::process::SimulatedProcess;
+use super::report::Report;
 use super::run::run;
-use super::verdict::{Verdict, judge};
+use super::verdict::{Verdict, judge, sound_run};
 use crate::random::Random;
 
 /// The seed's plan with only the faults of its first 4 s, each limited to 1 s.
@@ -67,12 +68,9 @@ fn slow_links_and_disks_at_the_supported_limits_violate_no_property() {
 
 #[test]
 fn twenty_seeds_together_exercise_every_workflow_feature() {
-    let mut total = super::report::Report::default();
+    let mut total = Report::default();
     let complete = (0..20).any(|seed| {
-        match judge(&short_with(seed, [Feature::Workflows, Feature::Revisions])) {
-            Verdict::Sound(report) => total.add(&report),
-            Verdict::Violated(violated) => panic!("seed {seed}: {:?}", violated.what),
-        }
+        total.add(&Report::of(&sound_run(&short_with(seed, [Feature::Workflows, Feature::Revisions]))));
         !total.features.contains(&0)
     });
     assert!(complete, "{total}");
@@ -80,12 +78,9 @@ fn twenty_seeds_together_exercise_every_workflow_feature() {
 
 #[test]
 fn forty_seeds_together_exercise_conditions_sub_graphs_approvals_and_clean_up() {
-    let mut total = super::report::Report::default();
+    let mut total = Report::default();
     let complete = (0..40).any(|seed| {
-        match judge(&short_with(seed, [Feature::Flows, Feature::Tokens])) {
-            Verdict::Sound(report) => total.add(&report),
-            Verdict::Violated(violated) => panic!("seed {seed}: {:?}", violated.what),
-        }
+        total.add(&Report::of(&sound_run(&short_with(seed, [Feature::Flows, Feature::Tokens]))));
         !total.flows.contains(&0)
     });
     assert!(complete, "{total}");

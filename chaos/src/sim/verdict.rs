@@ -58,6 +58,12 @@ pub(super) fn run_checked(plan: &Plan) -> Result<Finished, Box<Violated>> {
     }
 }
 
+/// Like `run_checked`, but panics at a violation.
+#[cfg(test)]
+pub(super) fn sound_run(plan: &Plan) -> Finished {
+    run_checked(plan).unwrap_or_else(|violated| panic!("seed {}: {:?}", plan.seed, violated.what))
+}
+
 fn violation_messages(finished: &Finished) -> Vec<String> {
     let violations = check_evidence(&finished.evidence);
     let disagreement = compare_linearizability(&finished.evidence).err();

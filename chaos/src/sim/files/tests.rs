@@ -7,18 +7,14 @@ use crate::history::{Evidence, LineKind};
 use crate::sim::features::{Feature, Features};
 use crate::sim::plan::{Fault, FaultAction, Plan, Victim};
 use crate::sim::report::Report;
-use crate::sim::run::{Finished, run};
-use crate::sim::verdict::run_checked;
+use crate::sim::run::run;
+use crate::sim::verdict::sound_run;
 
 /// The seed's plan with files, these features, and the faults of its first 5 s.
 fn plan<const N: usize>(seed: u64, features: [Feature; N]) -> Plan {
     let mut plan = Plan::with_features(seed, Features::default().with([Feature::Files]).with(features));
     plan.faults.retain(|fault| fault.at < Duration::from_secs(5));
     plan
-}
-
-fn sound_run(plan: &Plan) -> Finished {
-    run_checked(plan).unwrap_or_else(|violated| panic!("seed {}: {:?}", plan.seed, violated.what))
 }
 
 #[test]
